@@ -9,7 +9,8 @@ select hooks_relay.lock_for_migration('hooks_relay.subscription_cursors', 'hooks
 drop function if exists
     hooks_relay.wait_for_turn, hooks_relay.waiting_for_turn, hooks_relay.waiting_for_turn_since,
     hooks_relay.turns, hooks_relay.note_key, hooks_relay.note_key_once, hooks_relay.blocked_keys,
-    hooks_relay.blocked_debounced_keys, hooks_relay.with_unsent_try
+    hooks_relay.blocked_debounced_keys, hooks_relay.with_unsent_try,
+    hooks_relay.report_incidents, hooks_relay.clear_erased_keys
     cascade;
 delete from hooks_relay.repeatable_files where path <> 'repeatable/helpers.sql';
 

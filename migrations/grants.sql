@@ -180,7 +180,7 @@ grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
 grant execute
     on function hooks_relay.disable_subscription, hooks_relay.append_system_event,
-        hooks_relay.count_notice, hooks_relay.report_incidents
+        hooks_relay.count_notice, hooks_relay.report_stopped_evaluation
     to PREFIX_push_worker;
 
 grant select, insert, update

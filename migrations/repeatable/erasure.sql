@@ -23,7 +23,7 @@ revoke execute on function hooks_relay.lock_subscriptions_of from public;
 --
 -- Erasures and maintenance call this. It does nothing while another transaction has locked
 -- `erasure_revision`.
-create or replace function hooks_relay.clear_erased_keys() returns void language plpgsql as $$
+create or replace function hooks_relay.clear_erased_dedupe_keys() returns void language plpgsql as $$
 declare
     part record;
 begin
@@ -54,7 +54,7 @@ begin
     end loop;
 end
 $$;
-revoke execute on function hooks_relay.clear_erased_keys from public;
+revoke execute on function hooks_relay.clear_erased_dedupe_keys from public;
 
 -- Erases the content of events, and every text about their deliveries that can quote it. The arrays
 -- have one element per event. Returns how many events it erased, not counting missing or already
@@ -175,7 +175,7 @@ begin
         events := events + changed;
     end loop;
 
-    perform hooks_relay.clear_erased_keys();
+    perform hooks_relay.clear_erased_dedupe_keys();
 
     -- As when an operator cancels: without open deliveries, a subscription is no longer failing.
     update hooks_relay.subscription_cursors cursor_row

@@ -119,7 +119,7 @@ revoke execute on function hooks_relay.record_evaluation from public;
 -- The watchdog for evaluations, which workers call every few seconds. If no evaluation has
 -- succeeded for ten minutes, it stores the event `evaluation.stopped` once, and returns the event's
 -- type and subject.
-create or replace function hooks_relay.report_incidents(event_id text, public_url text)
+create or replace function hooks_relay.report_stopped_evaluation(event_id text, public_url text)
     returns setof text
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -150,4 +150,4 @@ begin
     end if;
 end
 $$;
-revoke execute on function hooks_relay.report_incidents from public;
+revoke execute on function hooks_relay.report_stopped_evaluation from public;

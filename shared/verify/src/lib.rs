@@ -9,7 +9,7 @@
 mod config;
 pub mod doctor;
 mod error;
-mod handler;
+mod handler_advice;
 mod handshake;
 mod jwt;
 mod keys;
@@ -29,7 +29,9 @@ pub use config::responses::{Ack, is_active_content};
 pub use config::scheme_type::is_published;
 pub use config::settings::VerifierSettings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};
-pub use handler::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes, signs_forms, signs_url};
+pub use handler_advice::{
+    HANDSHAKE_NOTE, SignatureObstacle, has_handshakes, signs_forms, signs_url,
+};
 pub use jwt::JwtParts;
 pub use keys::certificate::Certificate;
 pub use keys::store::{

@@ -2,7 +2,7 @@
 
 use crate::SignError;
 use crate::request::selector::Selector;
-use crate::request::{Header, Request, RequestView, address, edit, form, media_type};
+use crate::request::{Header, Request, RequestView, edit, form, media_type, public_url};
 use time::OffsetDateTime;
 
 const URL_ENCODED: &str = "application/x-www-form-urlencoded";
@@ -32,7 +32,7 @@ impl<'a> Message<'a> {
     pub(super) fn view(&self) -> RequestView<'a> {
         RequestView::new(Request {
             method: self.method,
-            target: address::path_and_query(self.url),
+            target: public_url::path_and_query(self.url),
             headers: self.headers,
             body: self.body,
             remote_addr: None,

@@ -3,7 +3,7 @@
 //! (shared/docs/adr/0020-renewing-signatures.md).
 
 use crate::config::fields::ValidationReport;
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
 use crate::message::{Message, SigningChanges};
@@ -61,7 +61,7 @@ impl Renewer {
         let mut exports: Vec<SchemeExport> = Vec::new();
         let mut open_texts: Vec<String> = Vec::new();
 
-        for table in plan::tables(&settings.verifier) {
+        for table in scheme_tree::tables(&settings.verifier) {
             let Some(scheme) = Scheme::compile(table.fields(&report), settings) else {
                 continue;
             };
@@ -101,7 +101,7 @@ impl Renewer {
         let settings: VerifierSettings =
             serde_json::from_str(exported.expose_secret()).unwrap_or_default();
         let report = ValidationReport::default();
-        let tables = plan::tables(&settings.verifier);
+        let tables = scheme_tree::tables(&settings.verifier);
 
         let ExportExtras { open_texts } =
             serde_json::from_str(exported.expose_secret()).unwrap_or_default();

@@ -4,8 +4,8 @@
 //! facts. Texts are complete sentences, with code between backticks and no other markup.
 
 use crate::config::fields::ValidationReport;
-use crate::config::plan;
-use crate::handler::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes};
+use crate::config::scheme_tree;
+use crate::handler_advice::{HANDSHAKE_NOTE, SignatureObstacle, has_handshakes};
 use crate::presets::{ExtraKey, KeyLevel, Setup};
 use crate::{ExposeSecret as _, Preset, Secret, SettingsError, VerifierSettings, preset, schemes};
 use serde_json::Value;
@@ -121,7 +121,7 @@ pub fn mistaken_secrets(settings: &VerifierSettings) -> Vec<SettingsError> {
     let report = ValidationReport::default();
     let mut mistakes = Vec::new();
 
-    for table in plan::tables(&settings.verifier) {
+    for table in scheme_tree::tables(&settings.verifier) {
         let table_preset = table.preset.and_then(preset);
         let Some(setup) = table_preset.and_then(|preset| preset.setup) else {
             continue;

@@ -3,7 +3,7 @@
 
 use crate::SettingsError;
 use crate::config::fields::ValidationReport;
-use crate::config::plan::{self, SchemeTree, Table};
+use crate::config::scheme_tree::{self, SchemeTree, Table};
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
 use crate::mask::locations::Locations;
@@ -179,7 +179,7 @@ impl Signer {
 /// Keeps only alternatives with the same type as the `usual` table. Otherwise a crafted request
 /// could select a `token` scheme, and make the signer send the secret itself.
 fn compile_alternatives(settings: &VerifierSettings, usual: &Table) -> Vec<Scheme> {
-    let Ok(tree) = plan::resolve(&settings.verifier) else {
+    let Ok(tree) = scheme_tree::resolve(&settings.verifier) else {
         return Vec::new();
     };
     let tables = tree.leaves();
@@ -229,7 +229,7 @@ fn sha1_table(table: &Table) -> Option<Table> {
 /// The table (the settings of one scheme) to sign with. Prefers an alternative without `only_if`,
 /// because such an alternative applies to every request.
 fn signing_table(verifier: &Value) -> Result<Table, SettingsError> {
-    let tree = plan::resolve(verifier)?;
+    let tree = scheme_tree::resolve(verifier)?;
     let table = tree
         .leaves()
         .into_iter()

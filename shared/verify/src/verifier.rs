@@ -5,8 +5,8 @@
 
 use crate::SettingsError;
 use crate::config::fields::{Fields, ValidationReport};
-use crate::config::plan::{self, SchemeTree, Table};
 use crate::config::responses::{self, Ack, RejectionResponse};
+use crate::config::scheme_tree::{self, SchemeTree, Table};
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
 use crate::keys::store::KeyRequest;
@@ -48,7 +48,7 @@ impl Verifier {
     /// # Errors
     /// All errors in the settings, each with its key path relative to the source.
     pub fn compile(settings: &VerifierSettings) -> Result<CompiledVerifier, Vec<SettingsError>> {
-        let tree = plan::resolve(&settings.verifier).map_err(|error| vec![error])?;
+        let tree = scheme_tree::resolve(&settings.verifier).map_err(|error| vec![error])?;
         let report = ValidationReport::default();
         let tables = tree.leaves();
         let preset = tables.iter().find_map(|table| table.preset);
@@ -452,7 +452,7 @@ fn progress(rejection: &Rejection) -> u8 {
 
 /// The HTTP methods that a source accepts events with, unless it configures its own list.
 pub fn default_methods(verifier: &Value) -> Vec<String> {
-    let presets = plan::tables(verifier)
+    let presets = scheme_tree::tables(verifier)
         .into_iter()
         .filter_map(|table| preset(table.preset?));
     let more: BTreeSet<&String> = presets.flat_map(|preset| preset.more_methods).collect();
@@ -471,7 +471,7 @@ pub fn default_methods(verifier: &Value) -> Vec<String> {
 /// # Errors
 /// When the verifier cannot be resolved to tables, or a `timestamp` in it cannot be read.
 pub fn stale_after(settings: &VerifierSettings) -> Result<Option<Duration>, SettingsError> {
-    let tree = plan::resolve(&settings.verifier)?;
+    let tree = scheme_tree::resolve(&settings.verifier)?;
     let report = ValidationReport::default();
     let limit = age_limit(&tree, settings, &report).flatten();
 
@@ -514,7 +514,7 @@ fn looser(a: Option<time::Duration>, b: Option<time::Duration>) -> Option<time::
 /// The URL to enter at the provider. This is the verifier's `url`, or else the source's
 /// `public_url`, or else the relay's URL followed by `path`. `None` if no URL is configured.
 pub fn public_address(settings: &VerifierSettings, path: &str) -> Option<String> {
-    let tables = plan::tables(&settings.verifier);
+    let tables = scheme_tree::tables(&settings.verifier);
     let table = tables
         .iter()
         .find(|table| table.map.contains_key("url"))

@@ -6,7 +6,9 @@ mod filter;
 mod global;
 pub mod help;
 pub mod lifetime;
+pub mod list_options;
 mod new_secret;
+pub mod period;
 pub mod search;
 mod sending;
 mod sign_with;
@@ -14,8 +16,6 @@ pub mod state;
 #[cfg(test)]
 mod tests;
 pub mod value;
-pub mod when;
-pub mod window;
 
 pub use data::read_data;
 pub use filter::Where;

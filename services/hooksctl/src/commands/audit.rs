@@ -1,8 +1,8 @@
 //! `hooksctl audit`: the audit log, through the inspector's API.
 
 use crate::args::Global;
-use crate::args::when::PeriodBounds;
-use crate::args::window::ListOptions;
+use crate::args::list_options::ListOptions;
+use crate::args::period::PeriodBounds;
 use crate::output::fields::{List, facts, json_line, optional, time};
 use crate::output::{Colour, Column, Mark, Paint, is_unicode, note, printable, raw};
 use anyhow::Result;

@@ -12,8 +12,8 @@ use crate::output::fields::{facts, json_line, time};
 use crate::output::wording::visible_sources;
 use crate::output::{Colour, Hint, Paint, Screen, note, printable, with_commands};
 use anyhow::Result;
-use hooks_core::net::foreign_url;
 use hooks_core::net::remote::is_loopback;
+use hooks_core::net::untrusted_url;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::accounts::{PairingCodes, StartPairingRequest};
 use std::time::Duration;
@@ -177,7 +177,7 @@ fn profile_name(global: &Global, inspector: &Url) -> Result<String> {
 
 /// Parses an HTTP or HTTPS URL that has no credentials, query or fragment.
 fn plain_url(text: &str) -> Option<Url> {
-    foreign_url::parse(text).ok().filter(|url| {
+    untrusted_url::parse(text).ok().filter(|url| {
         matches!(url.scheme(), "http" | "https") && !url.as_str().contains(['@', '?', '#'])
     })
 }

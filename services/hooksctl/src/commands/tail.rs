@@ -1,6 +1,6 @@
 //! `hooksctl tail`: prints events as they arrive.
 
-use crate::args::when::parse_after;
+use crate::args::period::parse_after;
 use crate::args::{Global, Where};
 use crate::client::stream::{
     Comment, Connected, Message, MessageBody, MissedEvents, ReaderOptions, StreamItem, StreamQueue,

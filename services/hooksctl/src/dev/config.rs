@@ -4,7 +4,7 @@
 use super::folder::Folder;
 use super::secrets;
 use super::secrets::DEMO_SECRET;
-use super::service::ConfigChange;
+use super::supervisor::ConfigChange;
 use crate::client::signing;
 use crate::discovery::NAME;
 use crate::durable::{self, Access};

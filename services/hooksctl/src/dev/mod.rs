@@ -15,8 +15,8 @@ mod program;
 mod rejections;
 mod run;
 mod secrets;
-mod service;
 mod services;
+mod supervisor;
 mod welcome;
 
 pub use console::Console;

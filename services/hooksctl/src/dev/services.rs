@@ -4,7 +4,7 @@ use super::console::Console;
 use super::orphans::ProcessRegistry;
 use super::ports;
 use super::program::Program;
-use super::service::{ConfigChange, LaunchPlan, ServiceAddresses, Supervisor};
+use super::supervisor::{ConfigChange, LaunchPlan, ServiceAddresses, Supervisor};
 use crate::error::CommandError;
 use anyhow::{Context, Result, anyhow, bail};
 use hooks_core::Secret;

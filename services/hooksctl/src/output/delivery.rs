@@ -329,7 +329,7 @@ impl fmt::Display for RequestResult<'_> {
 
 /// Host and port of a URL.
 fn authority(url: &str) -> Option<String> {
-    let url = hooks_core::net::foreign_url::parse(url).ok()?;
+    let url = hooks_core::net::untrusted_url::parse(url).ok()?;
     let host = url.host_str()?;
     match url.port() {
         Some(port) => Some(format!("{host}:{port}")),

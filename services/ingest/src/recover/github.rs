@@ -4,7 +4,7 @@
 use super::api::{DeliveryPage, ProviderApi, ProviderDelivery, StopReason, WebhookSettings};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hooks_core::net::foreign_url;
+use hooks_core::net::untrusted_url;
 use hooks_core::{ExposeSecret as _, Secret};
 use reqwest::Method;
 use reqwest::header::{HeaderMap, LINK};
@@ -114,7 +114,7 @@ fn next_cursor(headers: &HeaderMap) -> Option<String> {
 
     let (_, after_bracket) = next.split_once('<')?;
     let (address, _) = after_bracket.split_once('>')?;
-    let url = foreign_url::parse(address).ok()?;
+    let url = untrusted_url::parse(address).ok()?;
 
     url.query_pairs()
         .find(|(name, _)| name == "cursor")

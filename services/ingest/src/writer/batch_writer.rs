@@ -6,8 +6,8 @@
 //! first on the locks of the sources' heads, and then finds its rows. Merely querying for the rows
 //! could miss them while the first commit is still being flushed.
 
-use super::burst::{self, LogPosition, burst};
-use super::direct::SingleStatementStore;
+use super::pipelined::{self, LogPosition};
+use super::single_statement::SingleStatementStore;
 use super::{StoreJob, StoreOutcome, WriterSettings, quarantine};
 use crate::outage::OutageOutcome;
 use crate::sources::rows::record_credentials;
@@ -82,8 +82,8 @@ impl BatchWriter {
         }
     }
 
-    /// Connects, and prepares the statements of a burst (a pipelined transaction, see `burst.rs`),
-    /// so that a burst needs only one round trip.
+    /// Connects, and prepares the statements of the pipelined transaction, so that it later
+    /// needs only one round trip.
     pub async fn connect(&mut self) {
         self.last_used_at = Instant::now();
         if let Err(error) = self.prepare_statements().await {
@@ -125,7 +125,7 @@ impl BatchWriter {
         let trying = async {
             let connection = self.database.connection().await?;
             self.raise_heads_if_needed(&connection).await?;
-            Ok(burst::test_write(&connection, &event).await?)
+            Ok(pipelined::test_write(&connection, &event).await?)
         };
 
         match trying.await {
@@ -239,7 +239,7 @@ impl BatchWriter {
             source: source.clone(),
             ..NewEvent::for_test_write(self.settings.clock.now())
         };
-        burst::test_write(connection, &event).await
+        pipelined::test_write(connection, &event).await
     }
 
     /// Marks the job as quarantined, so that the queue lets newer events overtake it.
@@ -281,7 +281,7 @@ impl BatchWriter {
         ))
     }
 
-    /// Sends a batch as a single statement. If that can't store it, falls back to a burst, the
+    /// Sends a batch as a single statement. If that can't store it, falls back to the
     /// transaction that first locks the sources' heads.
     async fn send(
         &mut self,
@@ -290,12 +290,12 @@ impl BatchWriter {
     ) -> Result<Option<Vec<LogPosition>>, Error> {
         match self.direct.store(connection, batch).await {
             Ok(Some(positions)) => Ok(Some(positions)),
-            Ok(None) => burst(connection, batch).await,
+            Ok(None) => pipelined::store(connection, batch).await,
             // For example, a partition that the statement names was dropped, or may not be read.
             Err(error) if failure_kind(&error) == FailureKind::Other => {
                 log::debug!(writer = self.number;
-                    "storing a batch with a burst: {}", describe(&error));
-                burst(connection, batch).await
+                    "storing a batch with a transaction: {}", describe(&error));
+                pipelined::store(connection, batch).await
             }
             Err(error) => Err(error),
         }

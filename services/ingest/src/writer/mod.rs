@@ -6,15 +6,15 @@
 //! their own time limits, so a request that times out doesn't interrupt the other events of its
 //! batch (ADR 27).
 
-mod batch;
 mod batch_writer;
-mod burst;
-mod direct;
+mod columns;
 mod dispatch;
 mod held;
 mod job;
+mod pipelined;
 mod quarantine;
 mod queue;
+mod single_statement;
 
 pub use job::{EventOrigin, StoreOutcome, Webhook};
 

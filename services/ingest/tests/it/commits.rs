@@ -119,7 +119,7 @@ async fn connection_lost_between_append_and_commit_acknowledges_only_stored_even
 
 /// The connection is cut at each statement before the commit.
 #[tokio::test]
-async fn burst_interrupted_before_commit_is_retried() {
+async fn transaction_interrupted_before_commit_is_retried() {
     let (relay, proxy) = behind_a_proxy("").await;
 
     for (number, statement) in ["begin", "store::LOCK_HEADS", "store::APPEND"]
@@ -127,7 +127,7 @@ async fn burst_interrupted_before_commit_is_retried() {
         .enumerate()
     {
         for (at, cut) in CUTS.into_iter().enumerate() {
-            // Without its day, the source's next batch takes a burst.
+            // Without its day, the source's next batch takes a transaction.
             relay
                 .db
                 .execute("delete from event_days where source = 'hub'", &[])
@@ -157,7 +157,7 @@ async fn one_statement_stores_an_ordinary_batch() {
     let open = Gate::closed();
     open.open();
     let once = proxy.pause_when(At::statement("store::APPEND_ONCE").always(), open.clone());
-    let burst = proxy.pause_when(At::statement("begin").always(), open);
+    let transaction = proxy.pause_when(At::statement("begin").always(), open);
 
     let store = async |id: &str, status: u16, number: i64, counts: (usize, usize)| {
         let response = relay
@@ -169,13 +169,13 @@ async fn one_statement_stores_an_ordinary_batch() {
             "{id}"
         );
         assert_eq!(
-            (burst.fired(), once.fired()),
+            (transaction.fired(), once.fired()),
             counts,
-            "{id}: bursts and single statements so far"
+            "{id}: transactions and single statements so far"
         );
     };
 
-    // The first event of a day needs a burst.
+    // The first event of a day needs a transaction.
     store("a", 200, 1, (1, 1)).await;
     store("b", 200, 2, (1, 2)).await;
 
@@ -188,7 +188,7 @@ async fn one_statement_stores_an_ordinary_batch() {
         .await;
     store("c", 200, 10, (1, 3)).await;
 
-    // A duplicate needs no burst.
+    // A duplicate needs no transaction.
     store("a", 200, 1, (1, 4)).await;
     store("d", 200, 11, (1, 5)).await;
 }

@@ -181,20 +181,20 @@ async fn dedupe_window_ends_at_its_configured_time() {
 }
 
 #[tokio::test]
-async fn burst_has_the_same_dedupe_windows() {
-    assert_windows(WritePath::Burst).await;
+async fn transaction_has_the_same_dedupe_windows() {
+    assert_windows(WritePath::Transaction).await;
 }
 
 /// How a writer stores its batches.
 #[derive(PartialEq)]
 enum WritePath {
     SingleStatement,
-    Burst,
+    Transaction,
 }
 
 async fn assert_windows(path: WritePath) {
-    // A source's next batch takes a burst unless its open day is today.
-    let choose_path = if path == WritePath::Burst {
+    // A source's next batch takes a transaction unless its open day is today.
+    let choose_path = if path == WritePath::Transaction {
         "delete from event_days"
     } else {
         "update event_days set day = (now() at time zone 'UTC')::date where last_sequence is null"

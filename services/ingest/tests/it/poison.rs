@@ -9,7 +9,7 @@ use hooks_testkit::http::exchange;
 use hooks_testkit::relay::Program;
 
 #[tokio::test]
-async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
+async fn failed_statement_in_a_transaction_yields_no_acknowledgement() {
     // Held webhooks would keep the later ones from reaching the database.
     let relay = ingest_with(&format!(
         "ingest: {{commit_deadline: 1s, hold_for: off}}{SOURCES}"

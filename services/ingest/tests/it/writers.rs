@@ -110,14 +110,14 @@ async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
         let to_plain = async |id| relay.post_signed("plain", &plain(id, b"{}"), b"{}").await;
 
         let requests = async {
-            let bursts = proxy.count(At::statement("store::APPEND"));
+            let transactions = proxy.count(At::statement("store::APPEND"));
             let trip = cut.map(|cut| proxy.cut_when(At::commit(), cut));
             let responses = join(
                 join_all(["a", "0", "b", "busy"].map(to_plain)),
                 to_hub(&relay, "0"),
             )
             .await;
-            assert_eq!(bursts.fired(), 0);
+            assert_eq!(transactions.fired(), 0);
             assert_eq!(trip.map(|trip| trip.fired()), cut.map(|_| 1));
             responses
         };
@@ -214,7 +214,7 @@ async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
 }
 
 #[tokio::test]
-async fn burst_and_single_statement_wait_only_briefly_for_locks() {
+async fn transaction_and_single_statement_wait_only_briefly_for_locks() {
     let relay = start_ingest().await;
     relay
         .db
@@ -224,7 +224,7 @@ async fn burst_and_single_statement_wait_only_briefly_for_locks() {
         )
         .await;
 
-    assert_eq!(store_plain(&relay, "burst").await, 1);
+    assert_eq!(store_plain(&relay, "transaction").await, 1);
     assert_eq!(store_plain(&relay, "single").await, 2);
 }
 
@@ -315,11 +315,15 @@ async fn writer_prepares_its_statement_again_on_the_next_day() {
         .await;
     let open = Gate::closed();
     open.open();
-    let bursts = proxy.pause_when(At::statement("store::APPEND").always(), open);
+    let transactions = proxy.pause_when(At::statement("store::APPEND").always(), open);
 
     assert_eq!(store_plain(&relay, "c").await, 3);
     assert_eq!(store_plain(&relay, "d").await, 4);
-    assert_eq!(bursts.fired(), 1, "only for the first event of the day");
+    assert_eq!(
+        transactions.fired(),
+        1,
+        "only for the first event of the day"
+    );
 
     for (id, number) in [("b", 2), ("d", 4)] {
         let duplicate = relay.post_signed("plain", &plain(id, b"{}"), b"{}").await;

@@ -227,7 +227,7 @@ pub struct DeliverySummary {
     pub last_status: Option<i32>,
     /// Outcome of its last attempt, as in a delivery.
     pub last_outcome: Option<LastOutcome>,
-    /// Why the last try failed.
+    /// Why the last attempt failed.
     pub last_error: Option<String>,
     /// The cause of `last_error`, if the relay knows it.
     pub last_error_kind: Option<ErrorKind>,

@@ -157,7 +157,7 @@ text_enum! {
         /// The source, or that of the subscription, is paused. Ends when it is resumed.
         SourcePaused = "source_paused",
         /// The database fails on the subscription's work, as when its events are in a locked
-        /// partition. Ends when a push-worker's next try succeeds.
+        /// partition. Ends when a push-worker's next claim succeeds.
         Quarantined = "quarantined",
         /// No request succeeds. Ends with the next successful delivery.
         Failing = "failing",

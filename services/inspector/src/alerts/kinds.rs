@@ -98,7 +98,7 @@ pub fn describe(kind: ProblemKind) -> KindDescription {
             alerting: SOON,
             sentence: "The database fails on the subscription's work.",
             advice: "Read the database's log, and look for a long lock.",
-            end: "A push-worker's next try succeeds.",
+            end: "A push-worker's next claim succeeds.",
         },
         ProblemKind::Failing => KindDescription {
             alerting: Alerting::Separately(BRIEF_FAILURE),

@@ -3,8 +3,8 @@
 //! An alert never includes a problem's message or advice, because those can quote events and
 //! receivers' responses, which not every reader of alerts may see.
 
+use super::incidents::{Change, Incident, Update};
 use super::kinds::{Alerting, describe};
-use super::step::{Change, Incident, Update};
 use super::wording;
 use crate::ui::wording::{are, counted};
 use hooks_core::event::ids;

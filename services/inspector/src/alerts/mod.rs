@@ -6,10 +6,10 @@
 //! an outside service that alerts can still arrive.
 
 mod heartbeat;
+mod incidents;
 mod kinds;
 mod messages;
 pub mod metrics;
-mod step;
 pub mod store;
 #[cfg(test)]
 mod tests;
@@ -24,10 +24,10 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, notify_or_log};
 use hooks_inspector_api::problems::{ProblemKind, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
+use incidents::{EndReason, Incident};
 use metrics::Metrics;
 use std::collections::HashSet;
 use std::time::Duration;
-use step::{EndReason, Incident};
 use store::EvaluationPermit;
 
 /// How often each replica reads the one row that says whether an evaluation is due.
@@ -78,7 +78,7 @@ async fn evaluate(
     correct_reasons(&mut incidents, &sources, &survey.unreadable_sources);
 
     let now = permit.started_at;
-    let updates = step::step(&survey.assessments, &incidents, now);
+    let updates = incidents::step(&survey.assessments, &incidents, now);
     let remaining_work = |incident: &Incident| remaining_work(state, &survey, incident);
     let mut reports = messages::reports(updates, &remaining_work, now);
     reports.extend(messages::reminder(&incidents, permit.reminded_at, now));

@@ -1,6 +1,6 @@
 //! Plays assessments through the pure steps, minute by minute.
 
-use super::step::{EndReason, Incident, step};
+use super::incidents::{EndReason, Incident, step};
 use super::{merge_common_causes, messages};
 use crate::problems::draft::Draft;
 use crate::problems::{Assessment, Presence};

@@ -3,8 +3,8 @@
 //! A rule that has numbers to report writes its own text, with
 //! [`crate::problems::draft::Draft::alert`].
 
+use super::incidents::{EndReason, Incident, Repeat};
 use super::kinds::describe;
-use super::step::{EndReason, Incident, Repeat};
 use crate::problems::draft::{period, span};
 use crate::problems::relay::WORKER;
 use hooks_inspector_api::problems::{ProblemKind, Severity, SubjectKind};

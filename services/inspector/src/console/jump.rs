@@ -241,7 +241,7 @@ fn subscription_links(subscriptions: &[Subscription], text: &str) -> Vec<JumpRes
 fn failures(subscriptions: &[Subscription]) -> Vec<JumpResult> {
     let link = |subscription: &Subscription| {
         let text = format!("Failures of {}", subscription.settings.name);
-        let list = ListAddress::of_tab(Tab::Failed).with(Param::Subscription, &subscription.id);
+        let list = ListAddress::of_tab(Tab::Failures).with(Param::Subscription, &subscription.id);
         JumpResult::new("failed", text, list.path())
     };
 
@@ -257,8 +257,8 @@ fn pages(context: &RequestContext) -> Vec<JumpResult> {
         ..JumpResult::new("arrow", name, path)
     };
 
-    let failed = ListAddress::of_tab(Tab::Failed).path();
-    let pending = ListAddress::of_tab(Tab::Pending).path();
+    let failed = ListAddress::of_tab(Tab::Failures).path();
+    let pending = ListAddress::of_tab(Tab::Waiting).path();
     // The pages that everybody may open, each with its shortcut (`g`, followed by this key).
     let common = [
         ("/", "Overview", "O"),

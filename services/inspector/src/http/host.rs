@@ -4,14 +4,14 @@
 
 use crate::config::InspectorConfig;
 use actix_web::http::header::HeaderMap;
-use hooks_core::net::foreign_url;
 use hooks_core::net::remote::is_localhost;
+use hooks_core::net::untrusted_url;
 use std::net::IpAddr;
 use url::Url;
 
 /// The host name in a `Host` header, without the port. None if the header is invalid.
 fn host_name(host: &str) -> Option<String> {
-    let url = foreign_url::parse(&format!("http://{host}/")).ok()?;
+    let url = untrusted_url::parse(&format!("http://{host}/")).ok()?;
     let is_only_host = url.path() == "/"
         && url.query().is_none()
         && url.username().is_empty()
@@ -80,14 +80,14 @@ pub fn prefix(host: &str, direct: bool, config: &InspectorConfig) -> String {
 /// Whether the URL of an `Origin` or `Referer` header has this host. The default ports may be
 /// omitted.
 pub fn same_host(url: &str, host: &str) -> bool {
-    let Ok(url) = foreign_url::parse(url) else {
+    let Ok(url) = untrusted_url::parse(url) else {
         return false;
     };
     if !matches!(url.scheme(), "http" | "https") || !same_host_name(&url, host) {
         return false;
     }
 
-    let host_url = foreign_url::parse(&format!("{}://{host}/", url.scheme())).ok();
+    let host_url = untrusted_url::parse(&format!("{}://{host}/", url.scheme())).ok();
     let host_port = host_url.as_ref().and_then(Url::port_or_known_default);
     host_port == url.port_or_known_default()
 }
@@ -102,7 +102,7 @@ fn same_host_name(url: &Url, host: &str) -> bool {
 
 /// Whether browsers send this host's cookies to the URL too. Cookies ignore ports.
 pub fn shares_cookies(url: &str, host: &str) -> bool {
-    foreign_url::parse(url).is_ok_and(|url| url.host_str() == host_name(host).as_deref())
+    untrusted_url::parse(url).is_ok_and(|url| url.host_str() == host_name(host).as_deref())
 }
 
 /// Whether the browser used TLS, according to the trusted proxy or else to `public_url`.

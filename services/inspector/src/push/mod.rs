@@ -4,13 +4,13 @@
 pub mod api;
 pub mod credential;
 mod error;
-pub mod explain;
 pub mod failure_groups;
 pub mod filter;
 pub mod ordering;
 pub mod rights;
 pub mod script_preview;
 pub mod status;
+pub mod status_message;
 pub mod timeout;
 
 pub use hooks_inspector_domain::push::{

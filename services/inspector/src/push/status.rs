@@ -1,6 +1,6 @@
 //! Reads the status of subscriptions, for the API and for pages.
 
-use super::explain::status_message;
+use super::status_message::status_message;
 use super::store;
 use super::store::status::Activity;
 use crate::problems::Problems;

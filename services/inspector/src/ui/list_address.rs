@@ -66,8 +66,8 @@ impl Param {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tab {
     All,
-    Failed,
-    Pending,
+    Failures,
+    Waiting,
     Delivered,
     Cancelled,
     /// The events of Failures, Waiting and Cancelled together. It is not in the tab bar, but other
@@ -80,8 +80,8 @@ pub enum Tab {
 impl Tab {
     const VARIANTS: [Self; 7] = [
         Self::All,
-        Self::Failed,
-        Self::Pending,
+        Self::Failures,
+        Self::Waiting,
         Self::Delivered,
         Self::Cancelled,
         Self::Undelivered,
@@ -92,8 +92,8 @@ impl Tab {
     fn words(self) -> (&'static str, Option<&'static str>) {
         match self {
             Self::All => ("All", None),
-            Self::Failed => ("Failures", Some("failures")),
-            Self::Pending => ("Waiting", Some("waiting")),
+            Self::Failures => ("Failures", Some("failures")),
+            Self::Waiting => ("Waiting", Some("waiting")),
             Self::Delivered => ("Delivered", Some("delivered")),
             Self::Cancelled => ("Cancelled", Some("cancelled")),
             Self::Undelivered => ("Undelivered", Some("undelivered")),
@@ -113,7 +113,7 @@ impl Tab {
 
     /// Whether its rows are events. Otherwise, each is one event for one subscription.
     pub fn lists_events(self) -> bool {
-        !matches!(self, Self::Failed | Self::Pending)
+        !matches!(self, Self::Failures | Self::Waiting)
     }
 }
 
@@ -281,7 +281,7 @@ mod tests {
     #[test]
     fn every_tab_is_read_back_and_known_to_the_api() {
         for tab in Tab::VARIANTS {
-            let address = ListAddress::of_tab(Tab::Failed).with_tab(tab);
+            let address = ListAddress::of_tab(Tab::Failures).with_tab(tab);
             let search: SearchQuery = address.query().deserialize().unwrap();
 
             assert_eq!(address.tab(), Some(tab));

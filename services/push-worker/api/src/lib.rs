@@ -2,7 +2,6 @@
 //! settings and states of subscriptions, and the rules of retention (ADR 9).
 
 pub mod alerts;
-pub mod backlog;
 pub mod config;
 mod debounce;
 pub mod declared;
@@ -13,6 +12,7 @@ pub mod oauth2;
 mod ordering;
 pub mod rejection;
 mod removed_credential;
+pub mod reschedule;
 pub mod retention;
 mod retry;
 pub mod settings;

@@ -5,8 +5,8 @@
 
 use crate::proxied::ProxiedHosts;
 use futures_util::future::BoxFuture;
-use hooks_core::net::foreign_url;
 use hooks_core::net::remote::is_localhost;
+use hooks_core::net::untrusted_url;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -418,7 +418,7 @@ fn classify_v6(address: Ipv6Addr) -> Option<AddressKind> {
 /// Only administrators may see the rest of a URL, because Slack and Discord put a secret in the
 /// path.
 pub fn origin(url: &str) -> String {
-    match foreign_url::parse(url).map(|url| url.origin()) {
+    match untrusted_url::parse(url).map(|url| url.origin()) {
         Ok(origin) if origin.is_tuple() => origin.ascii_serialization(),
         _ => "(invalid URL)".to_owned(),
     }

@@ -1,7 +1,9 @@
 //! TLS clients with their own certificate authorities and client certificate.
 
 use crate::stream::{builder, connector, machine_roots};
-use hooks_core::net::lenient::{CertificateChecks, LenientVerifier, TrustedCertificates, provider};
+use hooks_core::net::certificate_verifier::{
+    CertificateChecks, LenientVerifier, TrustedCertificates, provider,
+};
 use hooks_core::net::tls_error::other_format;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;

@@ -1,9 +1,9 @@
 //! Decrypts and parses the settings of a subscription once, for all its attempts.
 
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::outgoing::{RequestTemplate, without_query};
 use crate::attempt::recording::MAX_STORED_RESPONSE_BYTES;
 use crate::attempt::renewal::Renewal;
+use crate::attempt::template::{RequestTemplate, without_query};
 use crate::store::StoredSubscription;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::secrets::sealed::{Keyring, SecretLocation};

@@ -257,7 +257,7 @@ impl Claimer {
 
         let connection = self.database.connection().await?;
         let count =
-            store::release_unknown(&connection, &commit.subscriptions, &commit.tokens).await?;
+            store::release_interrupted(&connection, &commit.subscriptions, &commit.tokens).await?;
         if count > 0 {
             log::info!(claims = count; "returned the claims of an interrupted commit");
         }

@@ -1,7 +1,7 @@
 //! Database maintenance: creates partitions in advance, applies retention, and deletes old rows. In
-//! production it runs as a separate process (`job.rs`), because it needs a database role that can
+//! production it runs as a separate process (`standalone.rs`), because it needs a database role that can
 //! delete everything. A push-worker that has this role also runs maintenance in the background
-//! (`task.rs`). An advisory lock allows only one run at a time.
+//! (`background.rs`). An advisory lock allows only one run at a time.
 //!
 //! Retention keeps events that a subscription's cursor or an open delivery still needs, but only up
 //! to `push.backlog_limit`. After that, the deliveries fail as expired, the cursor moves past the
@@ -11,24 +11,24 @@
 //! disagrees with it. Maintenance never changes `source_heads`, so a source's sequences continue
 //! even after all its events were deleted.
 
+mod background;
 mod backlog;
 mod compaction;
 mod error;
 mod history;
-mod job;
 mod partition;
 mod progress;
 mod report;
 mod retention;
 mod run;
 mod settings;
+mod standalone;
 mod statements;
-mod task;
 
+pub use background::{CONDITION, MaintenanceSchedule, spawn, target};
 pub use error::Error;
-pub use job::JOBS;
 pub use report::MaintenanceReport;
 pub use run::{RunResult, open, run_once};
 pub use settings::MaintenanceSettings;
+pub use standalone::JOBS;
 pub use statements::STATEMENTS;
-pub use task::{CONDITION, MaintenanceSchedule, spawn, target};

@@ -176,7 +176,7 @@ async fn purge_tables(
         run.report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
     }
 
-    purge(run, query!(statements::CLEAR_ERASED_KEYS)).await?;
+    purge(run, query!(statements::CLEAR_ERASED_DEDUPE_KEYS)).await?;
     purge(run, query!(statements::PURGE_NOTICES)).await?;
     purge(run, query!(statements::PURGE_TESTS)).await?;
     purge(run, query!(statements::PURGE_INCIDENTS)).await?;

@@ -127,7 +127,7 @@ hooks_core::statements! {
         "delete from hooks_relay.audit where at < now() - $retention_seconds::float8 * interval '1 second'";
     /// Clears the deduplication keys of erased events, once the events are outside every
     /// `dedupe_window`.
-    pub CLEAR_ERASED_KEYS = "select hooks_relay.clear_erased_keys()";
+    pub CLEAR_ERASED_DEDUPE_KEYS = "select hooks_relay.clear_erased_dedupe_keys()";
     /// Deletes the rows that rate-limit `hooks.system` events, once they have been unused for a
     /// day.
     pub PURGE_NOTICES =

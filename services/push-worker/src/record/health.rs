@@ -15,7 +15,7 @@ use hooks_core::db::{Connection, Pool, StoreError, notify_or_log};
 use hooks_core::event::delivery::{FailureReason, SubscriptionId};
 use hooks_core::telemetry::logging::target;
 use hooks_http1::destination::origin;
-use hooks_push_api::{ErrorKind, Outcome, backlog};
+use hooks_push_api::{ErrorKind, Outcome, reschedule};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -226,7 +226,7 @@ async fn update_health(
     let ended_outages = store::update_health(connection, disable_after, &health).await?;
 
     for (subscription, outage) in ended_outages {
-        let deliveries = backlog::end_outage(connection, &subscription, outage).await?;
+        let deliveries = reschedule::end_outage(connection, &subscription, outage).await?;
         if deliveries > 0 {
             log::info!(
                 subscription = subscription.as_str(), deliveries;

@@ -3,7 +3,7 @@
 select cursor_row.subscription_id, cursor_row.source, cursor_row.cursor, cursor_row.filter_id,
     head.last_sequence as newest,
     (select hooks_relay.log_version()) as log_version,
-    -- pass_events.sql stops creating deliveries when 1,000 are due for their first attempt. The
+    -- store_matches.sql stops creating deliveries when 1,000 are due for their first attempt. The
     -- subscription then counts as full until half of them have started.
     cursor_row.subscription_id = any($full_subscription_ids::text[]) and exists (
         select from hooks_relay.deliveries untried

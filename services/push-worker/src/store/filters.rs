@@ -2,7 +2,7 @@
 //! filter or an ordering key, creates the deliveries of matching events, and moves the cursors.
 
 use super::{
-    Error, FILTERED, FILTERS, HAS_FILTERS, NEXT_DAY, NEXT_EVENTS, PASS_EVENTS, column, new_ids,
+    Error, FILTERED, FILTERS, HAS_FILTERS, NEXT_DAY, NEXT_EVENTS, STORE_MATCHES, column, new_ids,
 };
 use bytes::Bytes;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, FromRow};
@@ -265,7 +265,7 @@ pub struct MovedCursor {
 /// Creates the deliveries of matching events, and returns the cursors that it has moved. Skips a
 /// subscription if its cursor row is locked, or if its cursor, filter or state has changed. Skips
 /// all subscriptions if the log no longer has the `log_version` from which the events were read.
-pub async fn pass_events(
+pub async fn store_matches(
     connection: &Connection,
     protocol: i32,
     log_version: i64,
@@ -281,7 +281,7 @@ pub async fn pass_events(
     }
 
     connection
-        .list(query!(PASS_EVENTS {
+        .list(query!(STORE_MATCHES {
             protocol,
             log_version,
             subscription_ids: column(moves, |cursor_move| cursor_move.subscription),

@@ -2,14 +2,15 @@
 //! inspector is checking for problems.
 
 use super::{
-    DISABLE, Error, FAILING, REPORT_INCIDENTS, SAVE_WINDOWS, UPDATE_HEALTH, column, lock_cursors,
+    DISABLE, Error, FAILING, REPORT_STOPPED_EVALUATION, SAVE_WINDOWS, UPDATE_HEALTH, column,
+    lock_cursors,
 };
 use crate::work::window::WindowChange;
 use hooks_core::db::{Connection, FromRow, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
 use hooks_core::query;
-use hooks_push_api::backlog::Outage;
+use hooks_push_api::reschedule::Outage;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
@@ -145,7 +146,7 @@ pub async fn report_stopped_evaluation(
     public_url: Option<&str>,
 ) -> Result<bool, Error> {
     let event_id = ids::event_id(time::OffsetDateTime::now_utc());
-    let query = query!(REPORT_INCIDENTS {
+    let query = query!(REPORT_STOPPED_EVALUATION {
         event_id,
         public_url
     });

@@ -41,7 +41,7 @@ with_work as materialized (
         and (backoff_until is null or backoff_until <= statement_timestamp())
         and (not $only_proven or last_attempt_succeeded)
         and (
-            -- Subscriptions with a filter get their deliveries from pass_events.sql, so new events
+            -- Subscriptions with a filter get their deliveries from store_matches.sql, so new events
             -- alone don't make them claimable.
             filter_id is null and cursor < (
                 select last_sequence from hooks_relay.source_heads where source = requested.source)

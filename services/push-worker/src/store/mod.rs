@@ -33,7 +33,7 @@ pub use claimed::{ClaimedDelivery, EventKey};
 pub use events::{FetchedEvent, fetch_events, find_erased};
 pub use filters::{
     CandidateEvent, CursorMove, EventPage, FilteredSubscription, MatchingEvent, MovedCursor,
-    PageLimit, has_filters, list_filtered_subscriptions, load_filters, next_events, pass_events,
+    PageLimit, has_filters, list_filtered_subscriptions, load_filters, next_events, store_matches,
 };
 pub use health::{
     FailingSubscription, HealthSummary, LastFailure, list_longest_failing,
@@ -52,7 +52,7 @@ pub use take::{
 };
 pub use test_requests::{TestRequest, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
-pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_unknown};
+pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_interrupted};
 
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -139,7 +139,7 @@ hooks_core::statements! {
                  order by first_sequence desc limit 1), 0)
          order by first_sequence limit 1";
     NEXT_EVENTS = include_str!("next_events.sql");
-    PASS_EVENTS = include_str!("pass_events.sql");
+    STORE_MATCHES = include_str!("store_matches.sql");
 
     LOCK_DELIVERIES = include_str!("lock_deliveries.sql");
     RECORD_LATE = include_str!("record_late.sql");
@@ -149,7 +149,7 @@ hooks_core::statements! {
     CANCEL = include_str!("cancel.sql");
     CANCEL_ERASED = include_str!("cancel_erased.sql");
     LOCK_CURSORS = include_str!("lock_cursors.sql");
-    RELEASE_UNKNOWN = include_str!("release_unknown.sql");
+    RELEASE_INTERRUPTED = include_str!("release_interrupted.sql");
     /// Marks deliveries as failed whose event no longer exists. Records no attempt, because no
     /// request was sent.
     FAIL_UNSENT =
@@ -169,7 +169,7 @@ hooks_core::statements! {
     FAILING =
         "select name, extract(epoch from now() - failing_since)::float8 as seconds
          from hooks_relay.failing_subscriptions order by failing_since limit 100";
-    REPORT_INCIDENTS = "select hooks_relay.report_incidents($event_id, $public_url) as reported";
+    REPORT_STOPPED_EVALUATION = "select hooks_relay.report_stopped_evaluation($event_id, $public_url) as reported";
 
     START_PROBES = include_str!("start_probes.sql");
     FINISH_PROBE = include_str!("finish_probe.sql");

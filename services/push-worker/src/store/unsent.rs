@@ -3,7 +3,7 @@
 
 use super::claimed::ClaimedDelivery;
 use super::{
-    CANCEL, CANCEL_ERASED, Error, FAIL_UNSENT, RELEASE, RELEASE_UNKNOWN, lock_cursors,
+    CANCEL, CANCEL_ERASED, Error, FAIL_UNSENT, RELEASE, RELEASE_INTERRUPTED, lock_cursors,
     under_cursor_locks,
 };
 use hooks_core::db::{Connection, transaction};
@@ -55,7 +55,7 @@ pub async fn cancel_erased(
 }
 
 /// Releases the claims of a commit whose outcome is unknown. Returns how many it has released.
-pub async fn release_unknown(
+pub async fn release_interrupted(
     connection: &Connection,
     subscription_ids: &[SubscriptionId],
     tokens: &[Uuid],
@@ -64,7 +64,7 @@ pub async fn release_unknown(
         // This waits until the interrupted commit has either succeeded or failed.
         lock_cursors(connection, subscription_ids).await?;
 
-        let query = query!(RELEASE_UNKNOWN {
+        let query = query!(RELEASE_INTERRUPTED {
             subscription_ids,
             tokens
         });

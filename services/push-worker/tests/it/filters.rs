@@ -83,7 +83,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
             is_caught_up: true,
             matching,
         };
-        store::pass_events(&connection, protocol, log_version, &[passing])
+        store::store_matches(&connection, protocol, log_version, &[passing])
             .await
             .expect("a response")
             .len()

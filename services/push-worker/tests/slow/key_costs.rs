@@ -104,9 +104,10 @@ impl Meter {
             is_caught_up: true,
             matching: &matching,
         };
-        let passed = store::pass_events(&self.filtering, PROTOCOL_VERSION, log_version, &[passing])
-            .await
-            .expect("passed");
+        let passed =
+            store::store_matches(&self.filtering, PROTOCOL_VERSION, log_version, &[passing])
+                .await
+                .expect("passed");
         assert_eq!(passed[0].cursor, new_cursor);
     }
 

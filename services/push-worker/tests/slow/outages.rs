@@ -3,7 +3,7 @@
 
 use crate::support::outages::{DELIVERIES, end_outage_after};
 use crate::support::rig::{Rig, blocked, claim_one, record, result};
-use hooks_push_api::backlog::{self, Outage};
+use hooks_push_api::reschedule::{self, Outage};
 use hooks_push_api::{DueReason, Outcome, RetrySchedule};
 use hooks_push_worker::work::verdict::Verdict;
 use std::time::Duration;
@@ -25,7 +25,7 @@ async fn try_that_sent_no_request_gets_an_extra_one_too() {
     record(&connection, blocked(&claim, later)).await;
 
     let outage = Outage::Short(OffsetDateTime::now_utc() - time::Duration::MINUTE);
-    let changed = backlog::end_outage(&connection, claim.subscription.as_str(), outage).await;
+    let changed = reschedule::end_outage(&connection, claim.subscription.as_str(), outage).await;
     assert_eq!(changed.expect("ended"), 1);
     assert_eq!(claim_one(&connection).await.retry_budget_used, 0);
 }
@@ -53,7 +53,7 @@ async fn bad_event_fails_after_about_two_days_while_its_receiver_comes_and_goes(
             )
             .await;
 
-            let changed = backlog::end_outage(&connection, claim.subscription.as_str(), outage);
+            let changed = reschedule::end_outage(&connection, claim.subscription.as_str(), outage);
             if changed.await.expect("ended") == 1 {
                 elapsed += Duration::from_mins(minutes);
             } else {

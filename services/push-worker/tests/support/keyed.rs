@@ -119,7 +119,7 @@ impl KeyedSubscription {
             is_caught_up: false,
             matching,
         };
-        store::pass_events(&self.worker, PROTOCOL_VERSION, log_version, &[passing])
+        store::store_matches(&self.worker, PROTOCOL_VERSION, log_version, &[passing])
             .await
             .expect("passed");
     }

@@ -4,8 +4,8 @@
 
 use super::connection::ServerAccess;
 use super::hosts::DatabaseServer;
-use super::silence::Watchdog;
 use super::url::ServerRole;
+use super::watchdog::Watchdog;
 use super::{CHANNEL, ConnectError, Connection, ConnectionOptions, DatabaseTarget, HostError};
 use crate::telemetry::logging::printable;
 use futures_util::future::poll_fn;

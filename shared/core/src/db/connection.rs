@@ -1,8 +1,8 @@
 //! A database connection with its prepared statements. A [`Watchdog`] watches every request, so
 //! that no request waits for ever for a frozen server.
 
-use super::silence::Watchdog;
 use super::sql::{DaySql, Sql, with_name};
+use super::watchdog::Watchdog;
 use super::{FromRow, Query, number_parameters};
 use crate::timing::day::Day;
 use parking_lot::Mutex;

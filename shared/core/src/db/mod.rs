@@ -14,14 +14,14 @@ mod pipeline;
 mod poll;
 mod pool;
 mod probes;
+mod readiness;
 mod schema;
-mod silence;
 mod sql;
 mod standby;
 mod tls;
 mod transaction;
 mod url;
-mod watch;
+mod watchdog;
 
 pub use connect::{connect, connect_allowing_read_only, connect_and_listen};
 pub use connection::{Connection, MAX_KEPT_BUFFER_BYTES};
@@ -33,6 +33,8 @@ pub use options::ConnectionOptions;
 pub use pipeline::{BYTES_PER_SECOND, pipeline};
 pub use pool::{IDLE_LIMIT, Pool, PooledConnection, pool};
 pub use postgres_from_row::FromRow;
+pub(crate) use readiness::watch_database;
+pub use readiness::{DATABASE, SCHEMA};
 pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};
 pub use sql::{DaySql, Sql, with_name};
 pub use standby::Standby;
@@ -41,8 +43,6 @@ pub use transaction::{
     unless_locked, with_short_lock_timeout,
 };
 pub use url::DatabaseTarget;
-pub(crate) use watch::watch_database;
-pub use watch::{DATABASE, SCHEMA};
 
 /// The NOTIFY channel of the relay.
 pub const CHANNEL: &str = "hooks";

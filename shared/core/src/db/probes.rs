@@ -1,4 +1,4 @@
-//! The results of database probes. When a statement gets no response for a while, `silence.rs`
+//! The results of database probes. When a statement gets no response for a while, `watchdog.rs`
 //! *probes* its server by opening a new connection.
 
 use super::hosts::DatabaseServer;

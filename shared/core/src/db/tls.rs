@@ -1,7 +1,7 @@
 //! Implements `sslmode` of libpq with rustls.
 
 use crate::FieldError;
-use crate::net::lenient::{CertificateChecks, LenientVerifier, TrustedCertificates};
+use crate::net::certificate_verifier::{CertificateChecks, LenientVerifier, TrustedCertificates};
 use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};

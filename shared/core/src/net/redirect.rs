@@ -1,6 +1,6 @@
 //! Names the target of a redirect in messages. Each function takes the value of `Location`.
 
-use super::foreign_url;
+use super::untrusted_url;
 
 /// The target without user, password, query, fragment and parameters such as `;jsessionid`. Its
 /// path can still be a secret.
@@ -50,7 +50,7 @@ fn split(location: &str) -> Option<TargetParts> {
         ""
     };
 
-    match foreign_url::parse(&format!("{assumed_scheme}{location}")) {
+    match untrusted_url::parse(&format!("{assumed_scheme}{location}")) {
         Ok(url) if url.origin().is_tuple() => Some(TargetParts {
             origin: url
                 .origin()

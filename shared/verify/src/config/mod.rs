@@ -2,7 +2,7 @@
 //! keys that describes one scheme, and is compiled in `schemes/`.
 
 pub(crate) mod fields;
-pub(crate) mod plan;
 pub(crate) mod responses;
+pub(crate) mod scheme_tree;
 pub(crate) mod scheme_type;
 pub(crate) mod settings;

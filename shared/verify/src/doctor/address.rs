@@ -1,9 +1,9 @@
 //! Looks for mistakes in the configured URL, which break verification if the scheme signs the URL.
 
 use super::{Case, Hypothesis, with_keys};
-use crate::config::plan;
+use crate::config::scheme_tree;
 use crate::config::settings::VerifierSettings;
-use crate::request::address;
+use crate::request::public_url;
 use crate::request::recorded::OwnedRequest;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -62,7 +62,7 @@ fn hypothesis(case: &Case<'_>, setting: UrlSetting, variant: UrlVariant) -> Opti
 
     // The verifier takes the query from the request, so change both.
     let request = OwnedRequest {
-        target: address::path_and_query(&url).to_owned(),
+        target: public_url::path_and_query(&url).to_owned(),
         ..case.request.clone()
     };
     let settings = match setting {
@@ -90,7 +90,7 @@ fn hypothesis(case: &Case<'_>, setting: UrlSetting, variant: UrlVariant) -> Opti
 
 /// The URL that is set inside the verifier.
 fn url_in_verifier(case: &Case<'_>) -> Option<String> {
-    let tables = plan::tables(&case.settings.verifier);
+    let tables = scheme_tree::tables(&case.settings.verifier);
     tables
         .iter()
         .find_map(|table| table.map.get("url")?.as_str())
@@ -100,7 +100,7 @@ fn url_in_verifier(case: &Case<'_>) -> Option<String> {
 /// The URL that the settings yield for this request.
 fn configured_url(case: &Case<'_>, verifier_url: Option<&str>) -> Option<String> {
     let source_url = verifier_url.or(case.settings.public_url.as_deref());
-    let address = address::PublicUrl::new(source_url, case.settings.base_url.as_deref()).ok()?;
+    let address = public_url::PublicUrl::new(source_url, case.settings.base_url.as_deref()).ok()?;
     if !address.is_known() {
         return None;
     }
@@ -116,7 +116,7 @@ fn forwarded_urls(case: &Case<'_>, configured_url: Option<&str>) -> Vec<String> 
         .filter_map(|name| header(request, name))
         .chain(header(request, "Forwarded").and_then(forwarded_host))
         .map(|host| format!("https://{host}"))
-        .chain(configured_url.map(|url| address::origin(url).to_owned()));
+        .chain(configured_url.map(|url| public_url::origin(url).to_owned()));
 
     let target = &request.target;
     let mut paths: Vec<String> = ["X-Original-URL", "X-Original-URI", "X-Forwarded-Uri"]
@@ -212,8 +212,8 @@ fn with_default_port(url: &str) -> Option<String> {
 
 /// Removes the first parts of the path one by one, because a proxy may have added them.
 fn shorter_paths(before_query: &str, query: &str) -> Vec<String> {
-    let origin = address::origin(before_query);
-    let mut rest = address::path_and_query(before_query).trim_start_matches('/');
+    let origin = public_url::origin(before_query);
+    let mut rest = public_url::path_and_query(before_query).trim_start_matches('/');
 
     let mut urls = Vec::new();
     while let Some((_, after)) = rest.split_once('/')

@@ -3,7 +3,7 @@
 
 use super::{Case, Hypothesis, scheme};
 use crate::config::fields::{ValidationReport, texts};
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::presets::{preset, presets};
 use crate::request::RequestView;
@@ -103,7 +103,7 @@ fn is_beyond_clock_error(case: &Case<'_>, hypothesis: &Hypothesis, reason: Reaso
 /// Explains a request that lacks a required value, by describing what it has instead.
 pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
     let view = RequestView::new(case.request.as_request());
-    let tables = plan::tables(&case.settings.verifier);
+    let tables = scheme_tree::tables(&case.settings.verifier);
     let expected_headers: Vec<Selector> = tables.iter().flat_map(signature_headers).collect();
 
     // A scheme without signature headers has its signature elsewhere. So does SNS, whose header
@@ -202,7 +202,7 @@ pub(super) fn is_raw_sns_message(case: &Case<'_>) -> bool {
         .header_lines("x-amz-sns-rawdelivery")
         .any(|value| value.eq_ignore_ascii_case(b"true"));
 
-    is_raw && has_sns(&plan::tables(&case.settings.verifier))
+    is_raw && has_sns(&scheme_tree::tables(&case.settings.verifier))
 }
 
 fn has_sns(tables: &[Table]) -> bool {
@@ -236,7 +236,7 @@ fn presets_with_present_headers(
     let mut names: Vec<&str> = presets()
         .filter(|preset| preset.alias_of.is_none())
         .filter(|preset| {
-            plan::tables(preset.verifier)
+            scheme_tree::tables(preset.verifier)
                 .iter()
                 .flat_map(signature_headers)
                 .any(|header| !expected_headers.contains(&header) && is_present(&header, view))
@@ -317,7 +317,7 @@ pub(super) fn without_proof(case: &Case<'_>) -> Vec<String> {
         );
     }
 
-    let tables = plan::tables(&case.settings.verifier);
+    let tables = scheme_tree::tables(&case.settings.verifier);
     reasons.extend(repeated_header_hint(&tables, &view));
 
     if let Some(table) = tables.first()

@@ -13,7 +13,7 @@ mod scheme;
 mod secret;
 
 use crate::Secret;
-use crate::config::plan::{self, SchemeTree};
+use crate::config::scheme_tree::{self, SchemeTree};
 use crate::config::settings::VerifierSettings;
 use crate::request::recorded::OwnedRequest;
 use crate::verdict::{ChallengeResponse, Reason, Rejection, Verdict};
@@ -277,12 +277,12 @@ fn with_keys(settings: &VerifierSettings, keys: Value) -> Option<VerifierSetting
     if settings.verifier.is_array() {
         return None;
     }
-    let Ok(SchemeTree::FirstOf(tables)) = plan::resolve(&settings.verifier) else {
+    let Ok(SchemeTree::FirstOf(tables)) = scheme_tree::resolve(&settings.verifier) else {
         return None;
     };
 
     let changed_tables = tables.into_iter().map(|mut table| {
-        plan::override_keys(&mut table.map, keys.as_object()?);
+        scheme_tree::override_keys(&mut table.map, keys.as_object()?);
         Some(Value::Object(table.map))
     });
     Some(VerifierSettings {

@@ -1,7 +1,7 @@
 //! Mistakes in the scheme: a wrong key encoding, signature encoding, digest, time unit or provider.
 
 use super::{Case, Hypothesis, with_keys};
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
 use crate::keys::spec::key_setting;
@@ -133,7 +133,7 @@ pub(super) fn units(case: &Case<'_>) -> Vec<Hypothesis> {
 
 /// Tries other providers' schemes with this source's secrets.
 pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
-    let configured_preset = plan::tables(&case.settings.verifier)
+    let configured_preset = scheme_tree::tables(&case.settings.verifier)
         .first()
         .and_then(|table| table.preset);
 
@@ -160,7 +160,10 @@ pub(super) fn from_other_presets(case: &Case<'_>) -> Vec<Hypothesis> {
 /// Whether it is worth trying this verifier, because a match would prove that the sender uses it. A
 /// token or an IP address proves nothing, because it can match under several schemes.
 fn match_identifies_scheme(verifier: &Value) -> bool {
-    let Some(scheme_type) = plan::tables(verifier).first().and_then(Table::scheme_type) else {
+    let Some(scheme_type) = scheme_tree::tables(verifier)
+        .first()
+        .and_then(Table::scheme_type)
+    else {
         return false;
     };
 

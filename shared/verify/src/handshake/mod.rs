@@ -1,10 +1,10 @@
 //! Handshakes: requests by which a provider checks an endpoint before it sends events, and their
 //! responses.
 
-mod open;
+mod open_texts;
 mod response;
 
-pub(crate) use open::OpenTexts;
+pub(crate) use open_texts::OpenTexts;
 
 use crate::ExposeSecret as _;
 use crate::Secret;
@@ -59,7 +59,7 @@ struct AcceptRule {
 impl AcceptRule {
     fn parse(selector: &str, pattern: &Value) -> Result<Self, SettingsError> {
         let pattern = pattern.as_str().ok_or("a pattern must be a string")?;
-        let admits_json = open::admits_brace(pattern);
+        let admits_json = open_texts::admits_brace(pattern);
         let anchored =
             Regex::new(&format!("\\A(?:{pattern})\\z")).map_err(|error| error.to_string())?;
 

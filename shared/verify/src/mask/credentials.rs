@@ -5,7 +5,7 @@
 //! A *table* is the settings of one of the verifier's schemes.
 
 use crate::config::fields::texts;
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::presets::presets;
 use crate::request::selector::Selector;
@@ -37,7 +37,7 @@ pub(super) const WEAK_QUERY: &str = "weak_query:";
 /// there.
 static HANDSHAKE_LOCATIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
     presets()
-        .flat_map(|preset| plan::tables(preset.verifier))
+        .flat_map(|preset| scheme_tree::tables(preset.verifier))
         .flat_map(|table| handshake_credentials(&table))
         .collect()
 });
@@ -70,7 +70,10 @@ pub(crate) fn is_sensitive_field(name: &str) -> bool {
 /// invalid verifier, which no service accepts.
 pub(crate) fn selectors(verifier: &Value) -> Vec<Selector> {
     let mut locations: Vec<Selector> = Vec::new();
-    for selector in plan::tables(verifier).iter().flat_map(table_credentials) {
+    for selector in scheme_tree::tables(verifier)
+        .iter()
+        .flat_map(table_credentials)
+    {
         if !locations.contains(&selector) {
             locations.push(selector);
         }
@@ -88,7 +91,7 @@ pub fn credentials(verifier: &Value) -> Vec<String> {
 /// for its own check.
 pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
     let mut selectors = Vec::new();
-    for table in plan::tables(verifier) {
+    for table in scheme_tree::tables(verifier) {
         let map = &table.map;
         for key in ["signature", "from", "id", "id_join", "id_join_fallback"] {
             selectors.extend(parse_selectors(map.get(key)));
@@ -114,7 +117,7 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
 /// The verifier's credential locations in events that are also in [`HANDSHAKE_LOCATIONS`], each
 /// with the prefix [`IN_EVENTS`].
 pub(super) fn event_markers(verifier: &Value) -> Vec<String> {
-    plan::tables(verifier)
+    scheme_tree::tables(verifier)
         .iter()
         .flat_map(event_credentials)
         .filter(|place| HANDSHAKE_LOCATIONS.contains(place))
@@ -189,7 +192,7 @@ fn reusable_signatures(table: &Table) -> Vec<String> {
 /// signatures inside the body, because they cannot be masked.
 pub(super) fn weak_locations(verifier: &Value) -> Vec<String> {
     let mut locations = Vec::new();
-    for table in plan::tables(verifier) {
+    for table in scheme_tree::tables(verifier) {
         if !is_weak(&table) {
             continue;
         }

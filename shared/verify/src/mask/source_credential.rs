@@ -2,7 +2,7 @@
 //! removes that credential by default, so pages and commands must tell users about it.
 
 use super::credentials::{event_credentials, signatures_in_authorization};
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::{SchemeType, is_published};
 use crate::request::selector::Selector;
 use serde_json::Value;
@@ -40,7 +40,7 @@ impl SourceCredential {
             return None;
         }
 
-        let tables = plan::tables(verifier);
+        let tables = scheme_tree::tables(verifier);
         let mut credential = Self {
             expires: tables.iter().any(has_expiring_credential),
             is_reusable: tables

@@ -1,9 +1,9 @@
 //! A request as received. Its body and query are parsed only when a scheme needs them.
 
-pub(crate) mod address;
 pub(crate) mod edit;
 pub(crate) mod form;
 pub(crate) mod json;
+pub(crate) mod public_url;
 pub(crate) mod recorded;
 pub(crate) mod selector;
 

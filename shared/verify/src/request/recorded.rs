@@ -6,9 +6,9 @@
 //!   `public_key`, `verify_token`, `cert_pem`, `cloudevents_origins` and `allow`.
 //! - The time to verify at: `now`.
 
-use super::{Header, address};
+use super::{Header, public_url};
 use crate::Request;
-use crate::config::plan;
+use crate::config::scheme_tree;
 use crate::config::settings::VerifierSettings;
 use crate::keys::encoding::Encoding;
 use crate::schemes::special::network;
@@ -94,7 +94,7 @@ fn with_overrides(verifier: &Value, keys: Map<String, Value>) -> Value {
         other => return other.clone(),
     };
 
-    plan::override_keys(&mut table, &keys);
+    scheme_tree::override_keys(&mut table, &keys);
     Value::Object(table)
 }
 
@@ -185,7 +185,7 @@ impl RecordedRequest {
             method: self.method.clone(),
             target: self
                 .address()
-                .map_or("/", address::path_and_query)
+                .map_or("/", public_url::path_and_query)
                 .to_owned(),
             headers: self
                 .headers
@@ -288,7 +288,7 @@ impl RecordedRequest {
             limits.insert("max_future".into(), max_future.clone());
         }
 
-        let has_time = plan::tables(verifier)
+        let has_time = scheme_tree::tables(verifier)
             .iter()
             .any(|table| table.map.contains_key("timestamp"));
         if !has_time || limits.is_empty() {

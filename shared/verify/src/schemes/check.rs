@@ -10,7 +10,7 @@ use crate::keys::spec::KeySpec;
 use crate::keys::store::KeyRequest;
 use crate::message::{Message, SigningChanges};
 use crate::request::RequestView;
-use crate::request::address::PublicUrl;
+use crate::request::public_url::PublicUrl;
 use crate::request::selector::Selector;
 use crate::verdict::{Rejection, Verdict};
 use crate::{Secret, SettingsError, SignError};

@@ -7,7 +7,7 @@ use super::special::contentful;
 use super::timestamp::TimeUnit;
 use super::{jws, signature, time_rule};
 use crate::config::fields::ValidationReport;
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
 use crate::presets::presets;
@@ -24,7 +24,7 @@ pub const USUAL_TOLERANCE: Duration = Duration::minutes(5);
 static RULES: LazyLock<Vec<ExpiryRule>> = LazyLock::new(|| {
     let mut rules = Vec::new();
     for preset in presets().filter(|preset| preset.alias_of.is_none()) {
-        for table in plan::tables(preset.verifier) {
+        for table in scheme_tree::tables(preset.verifier) {
             rules.extend(ExpiryRule::read(preset.name, &table));
         }
     }
@@ -75,7 +75,10 @@ impl ExpiredSignature {
 /// For how long the provider's libraries accept a signature of this `verifier`. `None` if it does
 /// not expire. Of several alternatives, the shortest lifetime counts.
 pub fn signature_lifetime(verifier: &Value) -> Option<std::time::Duration> {
-    let shortest = plan::tables(verifier).iter().filter_map(lifetime).min()?;
+    let shortest = scheme_tree::tables(verifier)
+        .iter()
+        .filter_map(lifetime)
+        .min()?;
     Some(shortest.unsigned_abs())
 }
 

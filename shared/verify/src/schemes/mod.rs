@@ -23,8 +23,8 @@ use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
 use crate::handshake::{self, HandshakeRule, OpenTexts};
 use crate::message::{Message, SigningChanges};
-use crate::request::address::PublicUrl;
 use crate::request::edit::split_around;
+use crate::request::public_url::PublicUrl;
 use crate::request::selector::{self, Selector};
 use crate::request::{RequestView, media_type};
 use crate::verdict::{

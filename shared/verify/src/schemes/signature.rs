@@ -13,7 +13,7 @@ use crate::keys::algorithm::{Algorithm, any_equal};
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::Sink;
 use crate::message::{Message, SigningChanges};
-use crate::request::address::{self, PublicUrl};
+use crate::request::public_url::{self, PublicUrl};
 use crate::request::selector::{self, Selector};
 use crate::request::{Request, RequestView};
 use crate::verdict::{Reason, Rejection};
@@ -629,7 +629,7 @@ impl Check for TemplateCheck {
         let headers = changes.resulting_headers(message);
         let view = RequestView::new(Request {
             method: message.method,
-            target: address::path_and_query(message.url),
+            target: public_url::path_and_query(message.url),
             headers: &headers,
             body: changes.body.as_deref().unwrap_or(message.body),
             remote_addr: None,

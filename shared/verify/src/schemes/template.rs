@@ -6,7 +6,7 @@ use super::transform;
 use crate::SettingsError;
 use crate::keys::mac::Sink;
 use crate::request::RequestView;
-use crate::request::address::{self, PublicUrl};
+use crate::request::public_url::{self, PublicUrl};
 use crate::request::selector::Selector;
 use crate::verdict::Rejection;
 use std::borrow::Cow;
@@ -152,7 +152,7 @@ impl Template {
                 TemplatePiece::Id => sink(template_values.id.as_deref().unwrap_or_default()),
                 TemplatePiece::Url => sink(url().as_bytes()),
                 TemplatePiece::UrlDecoded => sink(transform::hubspot_decode(&url()).as_bytes()),
-                TemplatePiece::Path => sink(address::path_and_query(&url()).as_bytes()),
+                TemplatePiece::Path => sink(public_url::path_and_query(&url()).as_bytes()),
                 TemplatePiece::Method => sink(request.method.as_bytes()),
                 TemplatePiece::Secret => sink(secret),
                 TemplatePiece::Field(selector) => {

@@ -1,7 +1,7 @@
 //! A request that is signed again keeps its form, and changes only where it must.
 
 use super::signing::{NOW, body, settings_for, signable};
-use crate::config::plan;
+use crate::config::scheme_tree;
 use crate::keys::encoding::Encoding;
 use crate::{Message, OwnedRequest, Signer, Verdict, Verifier, VerifierSettings};
 use serde_json::{Value, json};
@@ -78,7 +78,7 @@ fn header_names(request: &OwnedRequest) -> Vec<&str> {
 fn every_alternative_of_every_preset_keeps_its_form() {
     for preset in signable() {
         let settings = settings_for(preset);
-        for mut table in plan::tables(&settings.verifier) {
+        for mut table in scheme_tree::tables(&settings.verifier) {
             table.map.remove("preset");
             let alternative = VerifierSettings {
                 verifier: Value::Object(table.map),

@@ -115,7 +115,7 @@ const NINE_MINUTES_LATER: Step = Elapse(
     "update alert_evaluation set missed_for = '9 minutes', missed_at = now() - interval '1 minute'",
 );
 /// Does what a worker does every few seconds.
-const WATCH: Step = Sql("select report_incidents('evt_1', null)");
+const WATCH: Step = Sql("select report_stopped_evaluation('evt_1', null)");
 
 #[tokio::test]
 async fn workers_report_only_that_the_inspector_is_dead() {

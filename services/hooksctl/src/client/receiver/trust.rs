@@ -4,7 +4,7 @@
 use crate::error::CommandError;
 use crate::platform::tls;
 use anyhow::{Context, Result};
-use hooks_core::net::lenient::LenientVerifier;
+use hooks_core::net::certificate_verifier::LenientVerifier;
 use hooks_core::net::tls_error::other_format;
 use hooks_http1::PemSettings;
 use rustls::ClientConfig;

@@ -3,7 +3,7 @@
 //! While `forward` retries an event, the reader reads ahead, up to a limit. This keeps the
 //! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
-use super::link::{StreamConnection, StreamPart};
+use super::connection::{StreamConnection, StreamPart};
 use super::message::Message;
 use crate::client::Endpoint;
 use crate::error::{Exit, ExitExt as _};

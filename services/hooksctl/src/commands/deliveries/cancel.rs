@@ -2,8 +2,8 @@
 
 use super::named::{DeliveryAction, Failures, find_one};
 use crate::args::Global;
+use crate::args::period::{Period, PeriodBounds};
 use crate::args::state::one_of;
-use crate::args::when::{Period, PeriodBounds};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;

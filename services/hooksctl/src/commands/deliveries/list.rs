@@ -1,9 +1,9 @@
 //! `hooksctl deliveries list`: lists deliveries, newest first.
 
 use crate::args::Global;
+use crate::args::list_options::ListOptions;
+use crate::args::period::PeriodBounds;
 use crate::args::state::one_of;
-use crate::args::when::PeriodBounds;
-use crate::args::window::ListOptions;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};

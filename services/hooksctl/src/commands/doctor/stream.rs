@@ -15,7 +15,7 @@ use tokio::time::timeout;
 /// Extra time for the network.
 const GRACE: Duration = Duration::from_secs(3);
 /// A connection's silence limit, measured in keepalive intervals. It must match
-/// `MAX_SILENT_INTERVALS` in `client/stream/link.rs`, because the interval is derived from it.
+/// `MAX_SILENT_INTERVALS` in `client/stream/connection.rs`, because the interval is derived from it.
 const KEEPALIVES_PER_SILENCE: f64 = 2.5;
 
 /// Opens the stream of a source, and reports whether a proxy delays it.

@@ -2,8 +2,8 @@
 
 use super::plan::{COLUMNS, cells, events, rejected_requests, summarize_scan, whole_plan};
 use crate::args::event_name::EventName;
+use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::read_containing;
-use crate::args::when::{Period, PeriodBounds};
 use crate::args::{Global, Where};
 use crate::client::Inspector;
 use crate::error::CommandError;

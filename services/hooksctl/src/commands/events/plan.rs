@@ -3,8 +3,8 @@
 //! `--containing` finds the same events in all three commands.
 
 use crate::args::Global;
+use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::EventSelection;
-use crate::args::when::{Period, PeriodBounds};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::fields::time;

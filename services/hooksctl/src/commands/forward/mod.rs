@@ -10,7 +10,7 @@ mod run;
 mod tests;
 mod unaccepted;
 
-use crate::args::when::parse_after;
+use crate::args::period::parse_after;
 use crate::args::{Global, SendOptions, Where};
 use crate::forwarding::AttemptPrinter;
 use crate::interrupt::unless_interrupted;

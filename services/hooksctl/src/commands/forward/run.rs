@@ -1,7 +1,7 @@
 //! The main loop of `forward`. It takes events from the stream, sends each to the *target* (the
 //! receiver at `--to`) with retries, shows the results, and saves the cursor.
 
-mod again;
+mod resend;
 
 use super::cursor::{CursorFile, CursorWriter};
 use super::erasures::ErasureCheck;

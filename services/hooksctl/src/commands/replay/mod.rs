@@ -7,8 +7,8 @@ mod listeners;
 mod plan;
 mod relayed;
 
+use crate::args::period::{Period, PeriodBounds};
 use crate::args::state;
-use crate::args::when::{Period, PeriodBounds};
 use crate::args::{Global, SendOptions, Where};
 use crate::error::CommandError;
 use crate::output::{Hint, printable, quoted};

@@ -3,7 +3,7 @@
 //! the result.
 
 use crate::args::Global;
-use crate::args::when::{Period, parse_time};
+use crate::args::period::{Period, parse_time};
 use crate::database::{self, store};
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;

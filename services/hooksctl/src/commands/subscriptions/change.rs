@@ -49,7 +49,7 @@ pub struct AddArgs {
     /// 0 starts with the first stored event.
     #[arg(
         long,
-        value_parser = crate::args::when::parse_after,
+        value_parser = crate::args::period::parse_after,
         default_value = "latest",
         hide_default_value = true,
         value_name = "NUMBER"
@@ -58,7 +58,7 @@ pub struct AddArgs {
     /// Start at this time: 2h, 2026-05-09 or 14:00
     #[arg(
         long,
-        value_parser = crate::args::when::parse_time,
+        value_parser = crate::args::period::parse_time,
         conflicts_with = "after",
         hide_short_help = true,
         value_name = "TIME"

@@ -165,7 +165,7 @@ pub struct Delivery {
     pub last_status: Option<i32>,
     /// Outcome of the last attempt, or `not_sent` if no request could be sent since.
     pub last_outcome: Option<LastOutcome>,
-    /// Why the last try failed.
+    /// Why the last attempt failed.
     pub last_error: Option<String>,
     /// The cause of `last_error`, if the relay knows it.
     pub last_error_kind: Option<ErrorKind>,

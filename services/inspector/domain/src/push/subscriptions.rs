@@ -21,7 +21,7 @@ use hooks_inspector_api::push::{SettingsChange, Subscription, UpdatedSubscriptio
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_push_api::encrypted::{EncryptedSetting, EncryptedSettings, MASK};
 use hooks_push_api::settings::{NewSubscription, StartPosition, SubscriptionSettings};
-use hooks_push_api::{KeyRule, SigningScheme, SubscriptionState, backlog, encrypted_settings};
+use hooks_push_api::{KeyRule, SigningScheme, SubscriptionState, encrypted_settings, reschedule};
 use hooks_verify::sends_secret;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
@@ -438,7 +438,7 @@ pub async fn update(
     .await?;
 
     if edit.changes_url() {
-        backlog::restart(db, id).await?;
+        reschedule::restart(db, id).await?;
     }
     notify_or_log(db, "!push").await;
 
@@ -527,7 +527,7 @@ pub async fn resume(
     let state = SubscriptionState::Active;
     set_state(db, actor, id, state, AuditAction::SubscriptionResume, None).await?;
 
-    backlog::restart(db, id).await?;
+    reschedule::restart(db, id).await?;
     notify_or_log(db, "!push").await;
     Ok(())
 }

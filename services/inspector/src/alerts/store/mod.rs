@@ -1,8 +1,8 @@
 //! Stores incidents and the schedule of evaluations. No lock outlasts its statement, so a frozen
 //! replica blocks nobody.
 
+use super::incidents::Incident;
 use super::messages::IncidentReport;
-use super::step::Incident;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;

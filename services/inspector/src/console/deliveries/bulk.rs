@@ -108,9 +108,9 @@ fn parse_retry(query: &Pairs) -> Result<BulkFilter, Error> {
 fn list_address(query: &Pairs) -> ListAddress {
     let address = ListAddress::filters_of(query);
     let tab = match address.value(Param::Tab) {
-        Ok(Some(StateFilter::Waiting | StateFilter::Pending)) => Tab::Pending,
-        _ if query.flag(UNDELIVERED) => Tab::Pending,
-        _ => Tab::Failed,
+        Ok(Some(StateFilter::Waiting | StateFilter::Pending)) => Tab::Waiting,
+        _ if query.flag(UNDELIVERED) => Tab::Waiting,
+        _ => Tab::Failures,
     };
     address.with_optional(Param::Tab, tab.value())
 }
@@ -252,7 +252,7 @@ pub(crate) async fn retry(context: RequestContext) -> Result<Response, Error> {
         list = list.with(Param::Subscription, id);
     }
 
-    let path = outcome_path(&list.with_tab(Tab::Failed), &summary);
+    let path = outcome_path(&list.with_tab(Tab::Failures), &summary);
     Ok(Response::see_other(path))
 }
 

@@ -1,7 +1,9 @@
 //! Shows the outcome of a retry above the list. The retried deliveries are encoded in the list's
 //! URL, so the server stores nothing.
 
-use crate::console::parts::results::{DeliveryTally, OutcomeCard, QueuedEvents, QueuedResults};
+use crate::console::parts::queued_results::{
+    DeliveryTally, OutcomeCard, QueuedEvents, QueuedResults,
+};
 use crate::http::error::Error;
 use crate::http::{RequestContext, paging};
 use crate::push::deliveries::RetrySummary;

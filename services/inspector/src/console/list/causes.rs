@@ -34,7 +34,7 @@ impl Causes {
         db: &Connection,
         undelivered: &NewestUndelivered,
     ) -> Result<Self, Error> {
-        let (Tab::Failed, Some(subscription)) = (view.tab, &view.chosen) else {
+        let (Tab::Failures, Some(subscription)) = (view.tab, &view.chosen) else {
             return Ok(Self::default());
         };
 
@@ -84,7 +84,7 @@ impl Causes {
     /// Renders one line for each group, the most frequent first. A search gets no such lines,
     /// because it reads only enough events for one page, and so can't count the groups.
     pub fn card(&self, view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
-        if view.tab == Tab::Failed && view.chosen.is_none() && !view.has_search() {
+        if view.tab == Tab::Failures && view.chosen.is_none() && !view.has_search() {
             return failing_subscriptions(view, undelivered);
         }
 

@@ -41,7 +41,7 @@ pub(super) fn message(view: &ListView<'_>, next: Option<&str>) -> Markup {
         } @else if is_filtered {
             h2 { "No events match" }
             p { a href=(ListAddress::PATH) { "Clear filters" } }
-            @if view.tab == Tab::Failed { (forwarder_note(view)) }
+            @if view.tab == Tab::Failures { (forwarder_note(view)) }
         } @else if view.tab == Tab::All {
             h2 { "No events yet" }
             @match &view.chosen {
@@ -84,7 +84,7 @@ pub(super) fn failures_message(
         } @else {
             p {
                 "Any that fail will move here from "
-                a href=(view.tab_path(Tab::Pending)) { "Waiting" } "."
+                a href=(view.tab_path(Tab::Waiting)) { "Waiting" } "."
                 (refresh_link(view.context, &view.address))
             }
         }
@@ -101,17 +101,17 @@ fn empty_tab(view: &ListView<'_>) -> Markup {
                     a href="/subscriptions/new" { "New subscription" }
                 }
             }
-            @if view.tab == Tab::Failed { (forwarder_note(view)) }
+            @if view.tab == Tab::Failures { (forwarder_note(view)) }
         };
     }
 
     html! { @match view.tab {
-        Tab::Failed => {
+        Tab::Failures => {
             h2 { "No subscription has failures" }
             p { "No delivery is retrying or was given up." }
             (forwarder_note(view))
         },
-        Tab::Pending => {
+        Tab::Waiting => {
             h2 { "Nothing is waiting" }
             p { "Events appear here when a subscription is paused or falls behind." }
         },

@@ -30,7 +30,7 @@ pub fn parse_filter(
 /// The cause of failure that the list is limited to, if any.
 pub(super) fn chosen_cause(address: &ListAddress) -> Result<Option<FailureGroup>, Error> {
     let cause = address.value(Param::Cause)?;
-    let is_possible = address.has(Param::Subscription) && address.tab() == Some(Tab::Failed);
+    let is_possible = address.has(Param::Subscription) && address.tab() == Some(Tab::Failures);
     if cause.is_some() && !is_possible {
         return Err(Error::invalid(
             "cause: requires a subscription and the tab Failures",

@@ -31,8 +31,8 @@ const COUNTS: &str = "counts";
 /// it is chosen.
 const USUAL_TABS: [Tab; 5] = [
     Tab::All,
-    Tab::Failed,
-    Tab::Pending,
+    Tab::Failures,
+    Tab::Waiting,
     Tab::Delivered,
     Tab::Cancelled,
 ];
@@ -51,8 +51,8 @@ impl TabCounts {
     fn of(&self, tab: Tab) -> Option<Count> {
         match tab {
             Tab::All => self.all,
-            Tab::Failed => self.failed,
-            Tab::Pending => self.pending,
+            Tab::Failures => self.failed,
+            Tab::Waiting => self.pending,
             Tab::Delivered => self.delivered,
             Tab::Cancelled | Tab::Undelivered | Tab::WithoutDeliveries => None,
         }
@@ -200,7 +200,7 @@ fn tabs(
     html! { nav.tabs aria-label="State" {
         @for tab in shown.iter().copied().chain(extra) {
             a href=(view.tab_path(tab)) aria-current=[(current == Some(tab)).then_some("page")] {
-                (tab.name()) (badge(counts.of(tab), tab == Tab::Failed))
+                (tab.name()) (badge(counts.of(tab), tab == Tab::Failures))
             }
         }
         @if shows_rejected(view) {

@@ -198,10 +198,10 @@ impl<'a> List<'a> {
         let undelivered = NewestUndelivered::read(&view, db).await?;
         let causes = Causes::read(&view, db, &undelivered).await?;
         let rows = match view.tab {
-            Tab::Failed => Rows::Deliveries(
+            Tab::Failures => Rows::Deliveries(
                 delivery_list::read_failures(&view, db, &undelivered, &causes).await?,
             ),
-            Tab::Pending => {
+            Tab::Waiting => {
                 Rows::Deliveries(delivery_list::read_waiting(&view, db, &undelivered).await?)
             }
             _ => Rows::Events(event_list::read(&view, db, open).await?),
@@ -260,7 +260,7 @@ fn foot(
     html! { div.foot {
         span.keys data-script hidden { kbd { "J" } kbd { "K" } "Move" }
         span.keys data-script hidden { kbd { "X" } "Select" }
-        @if view.tab == Tab::Failed && view.context.caller.is_operator() {
+        @if view.tab == Tab::Failures && view.context.caller.is_operator() {
             span.keys data-script hidden { kbd { "T" } "Retry" }
         } @else if own_results.is_some_and(OwnForwardResults::is_connected) {
             span.keys data-script hidden { kbd { "L" } "Replay to my laptop" }

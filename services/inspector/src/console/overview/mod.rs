@@ -258,7 +258,7 @@ impl RelayStatus {
             received = received.with_legend(&format!("{} rejected", grouped(rejected)));
         }
 
-        let failures = ListAddress::of_tab(Tab::Failed);
+        let failures = ListAddress::of_tab(Tab::Failures);
         let attempts = self.attempts.attempts(&failures.path());
         let response_times = self.attempts.response_times("/subscriptions");
 

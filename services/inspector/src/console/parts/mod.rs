@@ -11,7 +11,7 @@ pub mod outcome;
 pub mod own_forward_results;
 pub mod preview_row;
 pub mod problem_view;
-pub mod results;
+pub mod queued_results;
 pub mod rows;
 pub mod source_tile;
 pub mod source_wiring;

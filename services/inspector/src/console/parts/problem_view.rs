@@ -223,7 +223,7 @@ fn remedy(context: &RequestContext, problem: &Problem) -> Option<Markup> {
     let step = &problem.next_step;
     if problem.kind == ProblemKind::FailedDeliveries {
         let id = problem.subject.subscription_id.as_ref()?;
-        let list = ListAddress::of_subscription(id).with_tab(Tab::Failed);
+        let list = ListAddress::of_subscription(id).with_tab(Tab::Failures);
         return Some(link(&list.path(), "Review"));
     }
     if let Some(id) = &step.delivery_id {

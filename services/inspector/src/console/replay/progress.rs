@@ -6,7 +6,7 @@
 use super::PATH;
 use super::selection::{chosen_events, filter_facts, ranges_of, search_request};
 use super::targets::parse_subscriptions;
-use crate::console::parts::results::{OutcomeCard, QueuedEvents, QueuedResults};
+use crate::console::parts::queued_results::{OutcomeCard, QueuedEvents, QueuedResults};
 use crate::events::bulk_replay::next_batch;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, paging};
@@ -324,7 +324,7 @@ fn outcome_card(
         }
         @if progress.totals.open > 0 && let Some(recipient) = recipients.first() { p.hint {
             "A replay leaves unfinished deliveries alone. To send them now, "
-            a.link href=(ListAddress::of_source(&recipient.source).with_tab(Tab::Failed).path()) {
+            a.link href=(ListAddress::of_source(&recipient.source).with_tab(Tab::Failures).path()) {
                 "retry them"
             } "."
         } }

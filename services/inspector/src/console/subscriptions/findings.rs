@@ -46,7 +46,7 @@ fn render(subscription: &Subscription, kept: &CachedFinding) -> Markup {
         _ => &finding.cause,
     };
     let list = ListAddress::of_subscription(&subscription.id)
-        .with_tab(Tab::Failed)
+        .with_tab(Tab::Failures)
         .with(Param::Cause, cause)
         .with_optional(Param::Search, finding.search.as_deref());
     let link_text = if finding.search.is_some() {

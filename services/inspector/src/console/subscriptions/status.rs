@@ -159,7 +159,7 @@ impl StatusPanel {
 
     /// Renders the number of deliveries in each state, with a link to the tab that lists them.
     pub fn numbers(&self, attempts: &AttemptChart) -> Markup {
-        let failures = self.list(Tab::Failed).path();
+        let failures = self.list(Tab::Failures).path();
         let has_retries = self.retrying > 0;
         let has_given_up = self.given_up > 0;
         // Counting retries stops at a limit, and any further retries are counted as waiting.
@@ -167,7 +167,7 @@ impl StatusPanel {
 
         html! { div.stats {
             (attempts.delivered_tile(&self.list(Tab::All)))
-            a.stat href=(self.list(Tab::Pending).path()) {
+            a.stat href=(self.list(Tab::Waiting).path()) {
                 b {
                     @if may_include_retries { "up to " (grouped(self.waiting.events)) }
                     @else { (pending_count(&self.waiting)) }
@@ -203,7 +203,7 @@ impl StatusPanel {
     }
 
     fn bulk_buttons(&self, context: &RequestContext) -> Markup {
-        let cancel = self.list(Tab::Failed).at("/deliveries/cancel");
+        let cancel = self.list(Tab::Failures).at("/deliveries/cancel");
         let is_active = self.subscription.state == SubscriptionState::Active;
 
         html! { div.buttons {
@@ -216,7 +216,11 @@ impl StatusPanel {
     /// Without failures, it retries the deliveries that are delayed.
     fn retry_button(&self, context: &RequestContext) -> Markup {
         let failures = self.failures();
-        let tab = if failures > 0 { Tab::Failed } else { Tab::All };
+        let tab = if failures > 0 {
+            Tab::Failures
+        } else {
+            Tab::All
+        };
 
         // The button shows a number only if the retry covers all failures. A retry skips deliveries
         // that wait for an inactive subscription or that the caller may not change, and only the

@@ -70,7 +70,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     }
 
     let list = ListAddress::of_subscription(id);
-    let failure_list = list.with_tab(Tab::Failed);
+    let failure_list = list.with_tab(Tab::Failures);
     let causes = CauseCard {
         context: &context,
         subscription: &subscription,

@@ -33,7 +33,7 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     -- These read all subscriptions, cursors or heads in one pass. A look-up for each would exceed
     -- the limit.
     ('push-worker/store::(WITH_WORK|FILTERED|FAILING|LAG)', subscriptions / 8),
-    ('push-worker/store::REPORT_INCIDENTS', subscriptions / 2),
+    ('push-worker/store::REPORT_STOPPED_EVALUATION', subscriptions / 2),
     ('inspector/(statements::LIST_SUBSCRIPTIONS|samples::(BACKLOG|TAKE)|sources::(HEADS|LOCATIONS))', subscriptions / 8),
     ('inspector/(store::(SUBSCRIPTION_FACTS|SOURCE_FACTS|ANY_SUBSCRIPTION)|status::PAGE)',
         subscriptions / 8),

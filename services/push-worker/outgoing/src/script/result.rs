@@ -5,7 +5,7 @@ use super::protocol::{BodyKind, HandlerResult};
 use super::webhook::{CONTENT_ENCODING, CONTENT_TYPE, ScriptView, parameter_name, set_query};
 use super::{MAX_BODY_BYTES, ScriptError};
 use crate::sub_path::{SubPath, pairs};
-use hooks_core::net::foreign_url;
+use hooks_core::net::untrusted_url;
 use hooks_http1::{Request, forwarded_headers, request_target};
 use std::collections::BTreeMap;
 use url::Url;
@@ -170,8 +170,8 @@ fn new_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, Scrip
 }
 
 fn check_length(url: &str) -> Result<(), ScriptError> {
-    if url.len() > foreign_url::MAX_BYTES {
-        let kib = foreign_url::MAX_BYTES >> 10;
+    if url.len() > untrusted_url::MAX_BYTES {
+        let kib = untrusted_url::MAX_BYTES >> 10;
         return Err(ScriptError::invalid(format!("url exceeds {kib} KiB")));
     }
     Ok(())

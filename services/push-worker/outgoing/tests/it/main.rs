@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod fairness;
 mod fixture;
 mod handler_errors;
 mod hookdeck;
@@ -15,4 +16,3 @@ mod other_runtimes;
 mod payloads;
 mod recorded_errors;
 mod requests;
-mod turns;

@@ -9,7 +9,7 @@
 //! many of its deliveries wait for their first attempt.
 //!
 //! Every worker runs this task for all subscriptions, and applies the filters outside of any
-//! transaction. That is safe because `pass_events.sql` accepts a result only if the cursor and the
+//! transaction. That is safe because `store_matches.sql` accepts a result only if the cursor and the
 //! filter are still the same.
 //!
 //! # Invariant: each event is filtered once
@@ -568,7 +568,7 @@ impl FilterTask {
             .map(|progress| progress.cursor_move(newest))
             .collect();
         let moved_cursors =
-            store::pass_events(connection, self.protocol, self.log_version, &moves).await?;
+            store::store_matches(connection, self.protocol, self.log_version, &moves).await?;
         self.is_contended |= moved_cursors.len() < chunk.len();
 
         let by_id: HashMap<&SubscriptionId, &FilterProgress> = chunk

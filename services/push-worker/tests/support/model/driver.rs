@@ -8,7 +8,7 @@ use super::story::{
 use crate::support::rig::{self, Rig, SOURCE};
 use hooks_core::db::{Connection, PROTOCOL_VERSION};
 use hooks_core::event::delivery::DeliveryState;
-use hooks_push_api::backlog::{self, Outage};
+use hooks_push_api::reschedule::{self, Outage};
 use hooks_push_api::{DueReason, KeyRule, OrderingKey, Outcome};
 use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::store::{
@@ -153,7 +153,7 @@ impl Play<'_> {
             }
             Recovery::Long => Outage::Long,
         };
-        backlog::end_outage(&self.driver.filtering, subscription_id().as_str(), outage)
+        reschedule::end_outage(&self.driver.filtering, subscription_id().as_str(), outage)
             .await
             .expect("ended");
 
@@ -247,7 +247,7 @@ impl Play<'_> {
             matching: &page.matching,
         };
         let log_version = page.subscription.log_version;
-        store::pass_events(
+        store::store_matches(
             &self.driver.filtering,
             PROTOCOL_VERSION,
             log_version,

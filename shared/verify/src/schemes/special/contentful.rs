@@ -8,7 +8,7 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, SigningChanges, signing_key};
 use crate::request::RequestView;
-use crate::request::address::{self, PublicUrl};
+use crate::request::public_url::{self, PublicUrl};
 use crate::schemes::check::{Check, CompileContext, Coverage, SignsUrl};
 use crate::schemes::renewable::{self, NotRenewable, RenewedSignature};
 use crate::schemes::timestamp::TimeUnit;
@@ -145,7 +145,7 @@ impl Contentful {
 
     /// The path and query of the request's public URL.
     fn path(&self, view: &RequestView<'_>) -> String {
-        address::path_and_query(&self.address.url(view.request.target)).to_owned()
+        public_url::path_and_query(&self.address.url(view.request.target)).to_owned()
     }
 }
 
@@ -192,7 +192,7 @@ impl Check for Contentful {
                 signed_lines(BTreeMap::new(), time.as_bytes())
             });
 
-        let path = escape_path(address::path_and_query(message.url));
+        let path = escape_path(public_url::path_and_query(message.url));
         let text = canonical_request(message.method, &path, &lines, message.body);
 
         changes.set_header(TIMESTAMP, time);

@@ -3,8 +3,8 @@
 use super::ListArgs;
 use super::rows::Remainder;
 use crate::args::Global;
+use crate::args::period::PeriodBounds;
 use crate::args::search::EventSelection;
-use crate::args::when::PeriodBounds;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use anyhow::Result;

@@ -2,8 +2,8 @@
 
 use super::ListArgs;
 use super::rows::{ListedEvent, Remainder};
+use crate::args::period::PeriodBounds;
 use crate::args::search::EventSelection;
-use crate::args::when::PeriodBounds;
 use crate::client::Endpoint;
 use crate::output::note;
 use anyhow::Result;

@@ -5,7 +5,7 @@ mod reader;
 
 use super::Args;
 use crate::args::Global;
-use crate::args::when::PeriodBounds;
+use crate::args::period::PeriodBounds;
 use crate::error::{CommandError, Exit};
 use crate::forwarding::{RetryingSender, SendOutcome};
 use crate::output::{counted, line, note, printable};

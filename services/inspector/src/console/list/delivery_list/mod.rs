@@ -49,7 +49,7 @@ pub(super) fn render(
     let items = &entries.items;
     let next = page.next.as_deref();
     let toolbar = match view.tab {
-        Tab::Failed => Toolbar::of_failures(view, newest, causes),
+        Tab::Failures => Toolbar::of_failures(view, newest, causes),
         _ => Toolbar::of_waiting(view, newest),
     };
 
@@ -68,11 +68,11 @@ pub(super) fn render(
             div.rows id="rows" {
                 ol { @for entry in items { (row::render(view, entry, deliveries, &page.titles, open)) } }
                 @if items.is_empty() { @match view.tab {
-                    Tab::Failed => (empty::failures_message(view, summary, next)),
+                    Tab::Failures => (empty::failures_message(view, summary, next)),
                     _ => (empty::message(view, next)),
                 } }
                 @if items.len() < PAGE_ROWS { (empty::searched_back_to(entries.end.as_ref())) }
-                @if view.tab != Tab::Failed { (link_to_retries(view, newest)) }
+                @if view.tab != Tab::Failures { (link_to_retries(view, newest)) }
                 @if items.is_empty() { (empty::search_advice(view, page)) }
                 @else { p.hint.advice {
                     "To export or replay events, see "
@@ -90,7 +90,7 @@ fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Markup {
 
     html! { @if has_retries { p.hint.advice {
         "Deliveries that are retrying are listed under "
-        a.link href=(view.tab_path(Tab::Failed)) { "Failures" } "."
+        a.link href=(view.tab_path(Tab::Failures)) { "Failures" } "."
     } } }
 }
 

@@ -142,11 +142,11 @@ fn result(listed_in: Tab, subscription: &Subscription, delivery: Option<&Deliver
     let (tab, tone) = match (delivery.map(|delivery| delivery.state), listed_in) {
         (Some(DeliveryState::Delivered), _) => (Tab::Delivered, Tone::Good),
         (Some(DeliveryState::Cancelled), _) => (Tab::Cancelled, Tone::Idle),
-        (Some(DeliveryState::Failed), _) | (_, Tab::Failed) => (Tab::Failed, Tone::Bad),
-        _ => (Tab::Pending, Tone::Busy),
+        (Some(DeliveryState::Failed), _) | (_, Tab::Failures) => (Tab::Failures, Tone::Bad),
+        _ => (Tab::Waiting, Tone::Busy),
     };
     let response = delivery
-        .filter(|_| tab == Tab::Failed)
+        .filter(|_| tab == Tab::Failures)
         .and_then(|delivery| {
             short_response(
                 delivery.last_status,
@@ -157,7 +157,7 @@ fn result(listed_in: Tab, subscription: &Subscription, delivery: Option<&Deliver
 
     let state = match (delivery.map(|delivery| delivery.state), tab) {
         (Some(DeliveryState::Failed), _) => "Given up",
-        (_, Tab::Failed) => "Retrying",
+        (_, Tab::Failures) => "Retrying",
         _ => tab.name(),
     };
 

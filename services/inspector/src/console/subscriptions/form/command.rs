@@ -1,6 +1,6 @@
 //! Shows the `hooksctl` command that does the same as the form. It never contains a credential.
 
-use super::entered::FormInput;
+use super::input::FormInput;
 use crate::console::subscriptions::{destination, retry_schedule};
 use crate::ui::fields::filter_text;
 use crate::ui::task::{command, section};

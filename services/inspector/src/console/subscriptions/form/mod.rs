@@ -1,13 +1,13 @@
 //! The form that creates or edits a subscription, with its preview beside it.
 
 mod command;
-mod entered;
 mod filter_choice;
+mod input;
 mod options;
 mod preview;
 mod types;
 
-pub use entered::FormInput;
+pub use input::FormInput;
 pub use preview::FormPreview;
 
 use super::{destination, script_preview};
@@ -19,9 +19,9 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::layout::{csrf, sentence};
 use crate::ui::task::preview_button;
-use entered::PRESET_KEY;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
+use input::PRESET_KEY;
 use maud::{Markup, html};
 use options::AdvancedOptions;
 use serde_json::{Map, Value};

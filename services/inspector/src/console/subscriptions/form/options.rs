@@ -1,6 +1,6 @@
 //! The fields of the form that most subscriptions leave alone.
 
-use super::entered::{FormInput, RETRY};
+use super::input::{FormInput, RETRY};
 use crate::console::subscriptions::{alerts, destination, retry_schedule};
 use crate::http::RequestContext;
 use crate::push::credential;

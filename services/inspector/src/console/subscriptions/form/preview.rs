@@ -1,7 +1,7 @@
 //! The preview beside the subscription form, which tries the entered filter and ordering key on the
 //! source's newest events.
 
-use super::entered::FormInput;
+use super::input::FormInput;
 use crate::console::parts::preview_row::preview_row;
 use crate::http::RequestContext;
 use crate::http::error::Error;

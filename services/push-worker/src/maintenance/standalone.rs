@@ -1,8 +1,8 @@
 //! Runs maintenance as a separate process, such as `hooks-push-worker --maintain`. Such a process
 //! opens no port, sends no request and needs no encryption key.
 
+use super::background::{MaintenanceSchedule, RETRY_INTERVAL, log_report};
 use super::run::RunResult;
-use super::task::{MaintenanceSchedule, RETRY_INTERVAL, log_report};
 use hooks_core::config::{self, Service};
 use hooks_core::service::{OneOffTask, StartError, TaskResult, cancel_on_signals};
 use hooks_push_api::retention::OnConflict;

@@ -2,7 +2,7 @@
 //! reject a genuine event that came through the relay, for example if the signature covers the URL.
 
 use crate::config::fields::ValidationReport;
-use crate::config::plan::{self, Table};
+use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::request::selector::Selector;
 use crate::schemes::template::Template;
@@ -28,7 +28,7 @@ pub enum SignatureObstacle {
 impl SignatureObstacle {
     /// Finds the obstacle that handlers face with this `verifier` setting, if there is any.
     pub fn of(verifier: &Value) -> Option<Self> {
-        let tables = plan::tables(verifier);
+        let tables = scheme_tree::tables(verifier);
         if let Some(table) = tables.iter().find(|table| covers_url(table)) {
             return Some(Self::Url(signing_preset(table)));
         }
@@ -74,18 +74,20 @@ impl SignatureObstacle {
 
 /// Whether the provider's signature covers the URL to which it sends, or the path of that URL.
 pub fn signs_url(verifier: &Value) -> bool {
-    plan::tables(verifier).iter().any(covers_url)
+    scheme_tree::tables(verifier).iter().any(covers_url)
 }
 
 /// Whether the provider signs the fields of a form. If so, its library may reject a body that is
 /// not a form.
 pub fn signs_forms(verifier: &Value) -> bool {
-    plan::tables(verifier).iter().any(covers_form)
+    scheme_tree::tables(verifier).iter().any(covers_form)
 }
 
 /// Whether ingest responds to the provider's check of the URL.
 pub fn has_handshakes(verifier: &Value) -> bool {
-    plan::tables(verifier).iter().any(Table::has_handshakes)
+    scheme_tree::tables(verifier)
+        .iter()
+        .any(Table::has_handshakes)
 }
 
 fn signing_preset(table: &Table) -> Option<Preset> {

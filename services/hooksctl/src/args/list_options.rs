@@ -1,6 +1,6 @@
 //! Options for long lists: a period and a number of rows.
 
-use super::when::Period;
+use super::period::Period;
 
 /// The most rows to request per page. This matches the inspector's default page size.
 const MAX_PAGE_ROWS: u32 = 100;

@@ -1,9 +1,9 @@
 //! The fast way to store an ordinary batch: the single statement in `append_once.sql` (ADR 11).
-//! Other batches need a *burst*, the transaction in `burst.rs` that first locks the sources' heads.
+//! Other batches need the transaction in `pipelined.rs`, which first locks the sources' heads.
 
 use super::StoreJob;
-use super::batch::BatchColumns;
-use super::burst::{LogPosition, append_with_locks};
+use super::columns::BatchColumns;
+use super::pipelined::{LogPosition, append_with_locks};
 use crate::store;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, pipeline};
 use hooks_core::query;
@@ -43,8 +43,8 @@ struct PreparedAppend {
 impl SingleStatementStore {
     /// Stores a batch, and returns one position per job.
     ///
-    /// Returns `None` if the batch needs a burst. Some of its events may already be stored, but the
-    /// burst finds those instead of storing them again.
+    /// Returns `None` if the batch needs a transaction. Some of its events may already be
+    /// stored, but the transaction finds those instead of storing them again.
     pub async fn store(
         &mut self,
         connection: &Arc<Connection>,

@@ -1,6 +1,6 @@
 //! Runs maintenance in the background of a push-worker: at startup, after a reload, and every
 //! `push.maintenance_every`. A worker whose database role doesn't own the tables leaves maintenance
-//! to the separate process (`job.rs`).
+//! to the separate process (`standalone.rs`).
 
 use super::error::Error;
 use super::report::MaintenanceReport;

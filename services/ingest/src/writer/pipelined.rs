@@ -1,9 +1,9 @@
-//! A *burst* is a pipelined transaction that stores a batch: begin, lock the sources' heads,
+//! Stores a batch with a pipelined transaction: begin, lock the sources' heads,
 //! append, commit. All four are sent without waiting for responses, so the heads stay locked only
-//! briefly. Writers use a burst if the single statement in `direct.rs` can't store a batch.
+//! briefly. Writers use this if the single statement in `single_statement.rs` can't store a batch.
 
 use super::StoreJob;
-use super::batch::{AppendParameters, BatchColumns};
+use super::columns::{AppendParameters, BatchColumns};
 use crate::store;
 use crate::store::event::NewEvent;
 use futures_util::join;
@@ -21,7 +21,7 @@ pub struct LogPosition {
 
 /// Stores a batch and returns one position per job, in order. `None` means that `append.sql`
 /// returned no row for some job, so no job may be acknowledged.
-pub async fn burst(
+pub async fn store(
     connection: &Connection,
     jobs: &[StoreJob],
 ) -> Result<Option<Vec<LogPosition>>, Error> {
