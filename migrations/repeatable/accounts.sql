@@ -32,18 +32,20 @@ select
     end as publishes,
     -- Whether subscribe leaves reusable credentials unmasked (ADR 29).
     rights.is_trusted and token.scopes && '{admin,credentials}' as reads_credentials,
-    -- Whether the token may retry, cancel and pause, for the sources in `reads` (ADR 39).
+    -- Whether the token may retry and cancel deliveries, and pause subscriptions, of the sources in
+    -- `reads` (ADR 39).
     rights.is_admin
         or token.kind = 'pat'
             and case
                 when rights.is_trusted then 'operator' = any(token.scopes)
                 else account.role = 'operator' and token.scopes && '{operator,account}'
             end as is_operator,
-    -- Whose quotas the token uses (ADR 30). All tokens of a member or an operator share their
-    -- owner's quotas, so that creating more tokens gains nothing.
+    -- The id of the token or the user whose quotas this token uses (ADR 30). All tokens of a member
+    -- or an operator share their owner's quotas, so that creating more tokens gains nothing.
     case when rights.is_trusted then token.id else account.id end as client_id
 from hooks_relay.tokens token
 left join hooks_relay.users account on account.id = token.owner_id
+-- `is_trusted`: the token has no owner, or its owner is an administrator.
 cross join lateral (select account.id is null or account.role = 'admin' as is_trusted) owner_rights
 cross join lateral (
     select is_trusted, is_trusted and 'admin' = any(token.scopes) as is_admin

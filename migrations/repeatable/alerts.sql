@@ -32,8 +32,8 @@ create or replace function hooks_relay.time_text(at timestamptz)
     language sql stable
     return to_char(at at time zone 'UTC', 'Mon FMDD, HH24:MI');
 
--- How a command that an alert suggests refers to a subscription: by its name if that is safe in
--- every chat and shell, and otherwise by its id. The inspector's `name_or_id` does the same.
+-- Identifies a subscription in a command that an alert suggests. Returns its name if that is safe
+-- in every chat and shell, and otherwise its id. The inspector's `name_or_id` does the same.
 create or replace function hooks_relay.name_or_id(name text, id text)
     returns text
     language sql immutable
@@ -182,7 +182,7 @@ create or replace function hooks_relay.system_event_text(
         end
 $$;
 
--- The member `text` of a system event, with its time but without its link. For the alerts of
+-- The field `text` of a system event: its message and its time, without the link. For the alerts of
 -- incidents, the inspector writes the message itself and passes it as `data.text`.
 create or replace function hooks_relay.dated_text(
     type text, name text, occurrences int, data jsonb, stored_at timestamptz
@@ -316,8 +316,8 @@ end
 $$;
 revoke execute on function hooks_relay.store_system_event from public;
 
--- The shortest time between two events of one subject and kind. It is longer for failed deliveries,
--- because deliveries can keep failing for days.
+-- The minimum time between two system events of one subject and kind. It is longer for failed
+-- deliveries, because deliveries can keep failing for days.
 create or replace function hooks_relay.notice_interval(kind text)
     returns interval
     language sql immutable
@@ -325,7 +325,8 @@ create or replace function hooks_relay.notice_interval(kind text)
 
 -- Whether something that repeats every `period`, and is scheduled for `due_at`, should happen now.
 -- A time more than one period ahead shows that the clock was set back, so it is due as well.
--- `infinity` means never. Don't use this for leases or `held_until`, which must never end early.
+-- `infinity` means never. Don't use this for leases or a subscription's `held_until`, which must
+-- never end early.
 create or replace function hooks_relay.is_due(due_at timestamptz, period interval)
     returns bool
     language sql
@@ -338,8 +339,9 @@ create or replace function hooks_relay.is_notice_due(kind text, announced_at tim
     return hooks_relay.is_due(
         announced_at + hooks_relay.notice_interval(kind), hooks_relay.notice_interval(kind));
 
--- Counts occurrences for the next event of a subject and kind. Call it in the transaction that
--- causes them, so that any worker can announce them, even if the caller dies after its commit.
+-- Adds occurrences to a notice, for the next system event of its subject and kind. Call it in the
+-- transaction that causes them, so that any worker can announce them, even if the caller dies after
+-- its commit.
 create or replace function hooks_relay.count_notice(
     subject text, kind text, details jsonb, occurrences int
 ) returns void

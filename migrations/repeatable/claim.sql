@@ -36,8 +36,9 @@ begin
 end
 $$;
 
--- Returns the facts from which a worker plans its claim. `LockedSubscription` in the worker
--- describes the columns. The caller has locked the cursor rows of these subscriptions.
+-- Returns the settings, state and counts of subscriptions, from which a worker plans its claim.
+-- `LockedSubscription` in the worker describes the columns. The caller has locked the cursor rows
+-- of these subscriptions.
 --
 -- This is a function only because a volatile function takes a new snapshot. The statement that
 -- locks the cursor rows has an older snapshot, which could miss the claims of the worker that held

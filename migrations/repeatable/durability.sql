@@ -19,7 +19,8 @@ begin
 end
 $$;
 
--- Storing events of any kind, and raising sequence numbers after a restore or a promotion.
+-- This table is written when any event is stored, and when sequence numbers are raised after a
+-- restore or a promotion.
 create or replace trigger commit_durably
 before insert or update on hooks_relay.source_heads
 execute function hooks_relay.commit_durably();
@@ -34,7 +35,7 @@ create or replace trigger commit_durably
 before update on hooks_relay.erasure_revision
 execute function hooks_relay.commit_durably();
 
--- Revoking access. Recording the use of a token or a session need not wait.
+-- Revoked tokens and deleted sessions. Recording their use need not wait for the disk.
 create or replace trigger commit_durably
 before update of revoked_at on hooks_relay.tokens
 execute function hooks_relay.commit_durably();
@@ -43,8 +44,9 @@ create or replace trigger commit_durably
 before delete on hooks_relay.sessions
 execute function hooks_relay.commit_durably();
 
--- Secrets. A provider sends the secret in a handshake only once, and after `admin reencrypt` the
--- operator removes the old encryption key, so neither write can be repeated.
+-- Secrets of sources and subscriptions. A provider sends the secret in a handshake only once, and
+-- after `admin reencrypt` the operator removes the old encryption key, so neither write can be
+-- repeated.
 create or replace trigger commit_durably
 before insert or update on hooks_relay.source_secrets
 execute function hooks_relay.commit_durably();

@@ -77,8 +77,8 @@ begin
     update hooks_relay.erasure_revision set change_id = gen_random_uuid();
 
     -- With these locks nobody creates or claims a delivery. The table lock blocks new
-    -- subscriptions. It is taken after the cursor locks, as in an operator's edit, and the second
-    -- call finds subscriptions that were created in between.
+    -- subscriptions. It is taken after the cursor locks, as in an operator's edit, so the second
+    -- call of `lock_subscriptions_of` finds subscriptions that were created in between.
     perform hooks_relay.lock_subscriptions_of(sources);
     lock table hooks_relay.subscriptions in share mode;
     subscription_ids := hooks_relay.lock_subscriptions_of(sources);
@@ -157,8 +157,9 @@ begin
     loop
         continue when part.partition is null;
 
-        -- Names the partition, so that no other is locked (ADR 4), and so that this also works
-        -- while it is detached. `dedupe_key` is kept for 72 hours, the longest `dedupe_window`.
+        -- The statement names the partition, so that no other is locked (ADR 4), and so that it
+        -- also works while the partition is detached. `dedupe_key` is kept for 72 hours, the
+        -- longest `dedupe_window`.
         execute format($erase$
             with cleared as (
                 update %s
@@ -177,7 +178,8 @@ begin
 
     perform hooks_relay.clear_erased_dedupe_keys();
 
-    -- As when an operator cancels: without open deliveries, a subscription is no longer failing.
+    -- A subscription without open deliveries is no longer failing, just as when an operator has
+    -- cancelled them.
     update hooks_relay.subscription_cursors cursor_row
     set failing_since = null
     where cursor_row.subscription_id = any(affected_subscription_ids)

@@ -2,7 +2,8 @@
 
 -- Stores the forward results of one source, unless the token may not read that source. `results` is
 -- a list of objects whose members are named like the columns. Results for unknown or erased events
--- are ignored, and only the client's newest 1,000 results for the source are kept.
+-- are ignored, and only the newest 1,000 results of each source and `client_id` (see
+-- `token_rights`) are kept.
 --
 -- This function is subscribe's only access to the table.
 create or replace function hooks_relay.record_forward_results(

@@ -24,7 +24,8 @@ $$;
 -- table first and then attaching it locks the parent only briefly.
 --
 -- Ingest and push-workers get the right to read the partition by name, so that their prepared
--- statements lock no other partitions. Their roles are found by the prefix of the owner's role.
+-- statements lock no other partitions. The names of their roles have the same prefix as that of the
+-- table's owner.
 create or replace function hooks_relay.create_events_partition(day date)
     returns bool
     language plpgsql as $$
@@ -78,7 +79,7 @@ create or replace function hooks_relay.lock_for_migration(variadic relations reg
 declare
     names text := array_to_string(relations, ', ');
 begin
-    -- First displace autovacuum, which yields only to a lock request that has waited for
+    -- First interrupt autovacuum, which yields only to a lock request that has waited for
     -- `deadlock_timeout`. This lock mode blocks no service, so it can wait that long.
     execute format('lock table %s in share update exclusive mode', names);
 

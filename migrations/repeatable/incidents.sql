@@ -23,7 +23,8 @@ where cursor_row.state = 'active'
         end
     );
 
--- Writes and closes incidents. Both arguments are arrays of rows of `incidents`.
+-- Writes the incidents in `saved`, and closes those in `removed`. Both arguments are JSON arrays of
+-- rows of `incidents`.
 create or replace function hooks_relay.change_incidents(saved jsonb, removed jsonb)
     returns void
     language plpgsql as $$
@@ -91,11 +92,11 @@ begin
         end if;
     end loop;
 
-    -- Once the end of a problem is announced, reset its notice, so that the next occurrence is
-    -- announced at once, however soon it comes.
+    -- Once the end of a problem is announced, reset its row in `system_notices`, so that the next
+    -- occurrence is announced at once, however soon it comes.
     --
     -- Occurrences that this evaluation may not have seen belong to the next problem, so their count
-    -- is kept. That goes for a notice that is locked, and for one that was counted up to a minute
+    -- is kept. This applies to a row that is locked, and to a row that was counted up to a minute
     -- before the evaluation, because a slow network can delay the commit of a count by many
     -- seconds.
     update hooks_relay.system_notices notice
@@ -125,7 +126,8 @@ create or replace function hooks_relay.report_stopped_evaluation(event_id text, 
 declare
     evaluation hooks_relay.alert_evaluation;
 begin
-    -- One call adds at most a minute, so that an outage of the database does not count.
+    -- One call adds at most a minute to `missed_for`, so that an outage of the database does not
+    -- count.
     update hooks_relay.alert_evaluation
     set missed_for = missed_for
             + greatest(least(now() - coalesce(missed_at, evaluated_at, now()), '1 minute'), '0'),

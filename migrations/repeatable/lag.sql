@@ -37,7 +37,8 @@ begin
             perform set_config('lock_timeout', '1ms', true);
         end if;
 
-        -- Planned with the day's bounds as values, so that one partition is locked (ADR 4).
+        -- The statement is planned with the day's bounds, so that only one partition is locked
+        -- (ADR 4).
         execute 'select received_at from hooks_relay.events
             where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
                 and erased_at is null
@@ -58,9 +59,10 @@ exception when lock_not_available then
 end
 $$;
 
--- When a subscription's blocked keys were last freed, so that it gets time to catch up before it
--- counts as lagging. That is when its `retrying` incident ended or, while the incident is still
--- open, when the failing delivery that the incident refers to was completed.
+-- When a failing delivery last stopped blocking an ordering key of the subscription, which then
+-- gets time to catch up before it counts as lagging. That is when its `retrying` incident ended or,
+-- while the incident is still open, when the failing delivery that the incident refers to was
+-- completed.
 create or replace function hooks_relay.keys_freed_at(of_id text)
     returns timestamptz
     language sql stable as $$
@@ -90,7 +92,8 @@ $$;
 -- - `is_upper_bound`: `events` may be too high, because a filter has yet to be applied, or because
 --   there were too many open deliveries to count.
 -- - `oldest_at`: when the oldest of these events arrived. With `debounce`, it is when the event's
---   period ended or its key began to fail, and null if all events are still within their period.
+--   debounce period ended or its ordering key began to fail, and null if all events are still
+--   within their period.
 -- - `untried_since`: like `oldest_at`, but only for events that wait for their first attempt. A
 --   replay counts from when it was requested. Waiting behind a failing head of a key doesn't count.
 -- - `should_send`: the subscription is active, its source is not paused, and it has not been
@@ -107,8 +110,8 @@ create or replace function hooks_relay.subscription_lag(
     language sql stable as $$
     select
         cursor_row.subscription_id, cursor_row.state, backlog.behind, backlog.open,
-        -- `events`. A million deliveries take too long to count, so above 10,000 this counts the
-        -- events from the oldest open delivery on.
+        -- `events`. A million deliveries take too long to count, so above 10,000 open deliveries
+        -- this counts the events from the oldest open delivery on.
         greatest(
             backlog.behind + backlog.open,
             case
@@ -130,7 +133,7 @@ create or replace function hooks_relay.subscription_lag(
                         select hooks_relay.debounced_subscriptions()
                     )
                     then (
-                        -- A delivery can be sent before the end of its period.
+                        -- A delivery can be sent before its debounce period ends.
                         select min(least(
                             coalesce(delivery.period_ends_at, delivery.received_at),
                             delivery.key_failing_since,

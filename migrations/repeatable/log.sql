@@ -2,7 +2,8 @@
 --
 -- The *head* of a source is its newest sequence. After a restore or the promotion of a standby,
 -- `raise_heads()` raises all heads to at least the *floor* in `log_state`, a number that is higher
--- than any that the lost events may have had (ADR 17). Until that first happens, the floor is 0.
+-- than any that the lost events may have had (ADR 17). The floor is 0 until the heads are first
+-- raised.
 
 -- Sequence numbers --------------------------------------------------------------------------------
 
@@ -45,8 +46,8 @@ exception when object_not_in_prerequisite_state or insufficient_privilege or und
 end
 $$;
 
--- Whether the database was promoted or restored since numbers were last assigned. No event may then
--- be stored before raise_heads(). An identifier that cannot be read counts as unchanged.
+-- Whether the database was promoted or restored since sequences were last assigned. No event may
+-- then be stored before raise_heads(). An identifier that cannot be read counts as unchanged.
 --
 -- Returns null if `log_state` has no row. It runs as the owner, so that every role gets the same
 -- result as raise_heads().
@@ -199,8 +200,8 @@ revoke execute on function hooks_relay.ensure_events_partition from public;
 -- `window_seconds` says how far back to look for each event. With 0, only an event with the same
 -- `event_id` counts, because ingest may try to store the same event again within ten minutes.
 --
--- Each call plans with the bounds as values, so it locks only the partitions within the widest
--- window (ADR 4). `offset 0` keeps the other conditions out of the index search.
+-- Each call plans its statement with the actual time range, so it locks only the partitions within
+-- the widest window (ADR 4). `offset 0` keeps the other conditions out of the index search.
 create or replace function hooks_relay.find_duplicates(
     source_names text[], event_ids text[], dedupe_keys bytea[], window_seconds bigint[]
 ) returns table (ordinal bigint, sequence bigint, received_at timestamptz, is_same_event bool)

@@ -13,7 +13,7 @@ where source is null
     and dismissed_at is null
     and listed_from between now() - interval '1 day' and now();
 
--- The periods of the last day in which a source has rejected its provider's requests.
+-- The periods of the last 24 hours in which a source has rejected requests from its provider.
 create or replace view hooks_relay.rejected_periods as
 select id, cause, since, until, dismissed_at, source, requests
 from hooks_relay.missing_periods
@@ -79,8 +79,8 @@ begin
         return;
     end if;
 
-    -- Ignore heartbeats for a declared change. The services have not noticed it, so their last
-    -- heartbeats may be from after the change.
+    -- Ignore heartbeats if the operator has declared the change. The services have not noticed it,
+    -- so their last heartbeats may be from after the change.
     if change <> 'declared' then
         select max(seen_at) into last_heartbeat
         from hooks_relay.service_instances
@@ -119,7 +119,8 @@ create or replace trigger notice_log_change
 before insert or delete on hooks_relay.service_instances
 execute function hooks_relay.notice_log_change();
 
--- Records the webhooks that an outage has lost. The arguments are those of `report_outage`.
+-- Records the period in which ingest lost webhooks during an outage. The arguments are those of
+-- `report_outage`.
 create or replace function hooks_relay.record_dropped_webhooks(event_id text, data jsonb)
     returns void
     language sql security definer set search_path = pg_catalog, pg_temp as $$
@@ -131,7 +132,8 @@ $$;
 revoke execute on function hooks_relay.record_dropped_webhooks from public;
 
 -- Records that an ingest process has stopped sending heartbeats. After an outage of the database,
--- all processes look like that, so the period is listed only after 30 seconds (three heartbeats).
+-- all processes seem to have stopped, so the period is listed only after 30 seconds (three
+-- heartbeats).
 create or replace function hooks_relay.record_vanished_ingest(instance uuid, seen_at timestamptz)
     returns void
     language sql as $$

@@ -1,8 +1,10 @@
--- Ordering keys (invariant "one request per key", ADR 37), and `debounce`, which builds on them.
+-- Ordering keys (invariant "one request per key", ADR 37), and `debounce`, which builds on them. In
+-- this file, "key" always means an ordering key.
 --
 -- Of the open deliveries of a key, at most one has a due time (`next_attempt_at`). It is the *head*
--- of the key, and the others *wait behind* it. Whatever may call for a new head marks the key as
--- changed in `changed_keys`, and the next claim then *advances* the key.
+-- of the key, and the others *wait behind* it. Any change after which the key may need a new head
+-- marks it as changed in `changed_keys`. The next claim then *advances* the key, which means that
+-- it chooses the head.
 --
 -- With `debounce`, a delivery first waits for a *period*. A newer event with the same key
 -- *replaces* a pending delivery, which means that the older delivery is cancelled.
@@ -224,9 +226,9 @@ create or replace function hooks_relay.lock_keyed_deliveries(of_id text)
     for no key update
 $$;
 
--- Ends the periods of all open deliveries when `debounce` is removed or `ordering_key` changes. New
--- events no longer replace these deliveries, and would otherwise overtake them. The caller has
--- locked the cursor row.
+-- Ends the debounce periods of all open deliveries when `debounce` is removed or `ordering_key`
+-- changes. New events no longer replace these deliveries, and would otherwise overtake them. The
+-- caller has locked the cursor row.
 create or replace function hooks_relay.end_periods()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp
@@ -541,7 +543,7 @@ $$;
 
 -- The blocked keys of a subscription with `debounce`, each with the delivery that shows it. A key
 -- is blocked if other deliveries wait behind its failing head, or if one of its deliveries has
--- replaced a failing delivery. The latter need not be the head, which may be a replay.
+-- replaced a failing delivery. Such a replacement need not be the head, which may be a replay.
 create or replace function hooks_relay.blocked_debounced_keys(of_id text)
     returns table (
         delivery_id text, source text, sequence bigint, received_at timestamptz, key_hash uuid,

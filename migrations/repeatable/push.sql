@@ -11,8 +11,8 @@ create or replace function hooks_relay.duration_text(duration interval)
     language sql stable
     return (extract(epoch from duration) * 1000)::bigint::text || 'ms';
 
--- Whether the deliveries of a subscription with these settings have keys. With `debounce` but no
--- `ordering_key`, all deliveries share one key.
+-- Whether the deliveries of a subscription with these settings have ordering keys. With `debounce`
+-- but no `ordering_key`, all deliveries share one key.
 create or replace function hooks_relay.has_keys(ordering_key text[], debounce interval)
     returns bool
     language sql immutable
@@ -71,7 +71,8 @@ cross join lateral (
     ) as is_pending
 ) rotation;
 
--- The subscriptions that renew signatures, and whether ingest has stored the secrets for that.
+-- The subscriptions that renew their provider's signatures, and whether ingest has stored the
+-- secrets that this needs.
 create or replace view hooks_relay.renewing_subscriptions as
 select subscription.id, subscription.source, secrets.for_renewal is not null as has_secrets
 from hooks_relay.subscriptions subscription
@@ -146,7 +147,7 @@ cross join lateral (
 
 -- The subscriptions with open deliveries, and when their first delivery is due. Reads one index
 -- entry per subscription. `due` is null if all its deliveries are waiting for a claim to advance
--- their keys (invariant "one request per key").
+-- their ordering keys (invariant "one request per key").
 create or replace view hooks_relay.next_due_deliveries as
 -- Skips through the index from each subscription to the next.
 with recursive first_due (subscription_id, due) as (
@@ -236,8 +237,8 @@ cross join lateral (
     ) leased
 ) claims;
 
--- Makes workers notice a changed filter or key. The caller has locked the cursor row, so no worker
--- is moving the cursor.
+-- Makes workers notice a changed filter or ordering key. The caller has locked the cursor row, so
+-- no worker is moving the cursor.
 create or replace function hooks_relay.change_filter()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -355,7 +356,8 @@ create or replace function hooks_relay.after_failure()
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
     -- A pending delivery fails only when its backlog expires, which has its own alert. A failed
-    -- alert is not counted either, because the alert about it would fail in the same way.
+    -- delivery of an alert is not counted either, because the alert about it would fail in the same
+    -- way.
     if old.state = 'processing' and new.source <> 'hooks.system' then
         perform hooks_relay.count_notice(
             new.subscription_id,
@@ -508,7 +510,7 @@ begin
     order by event_day.first_sequence desc
     limit 1;
 
-    -- Planned with the day's bounds as values, so that one partition is locked (ADR 4).
+    -- The statement is planned with the day's bounds, so that only one partition is locked (ADR 4).
     execute 'select received_at from hooks_relay.events
         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4'
     into event_at

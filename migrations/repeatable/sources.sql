@@ -83,8 +83,9 @@ before update of verifier, settings, deleted_at on hooks_relay.sources
 for each row
 execute function hooks_relay.change_source();
 
--- Drops secrets when a source is deleted or gets another verifier. A captured secret does not
--- record its verifier, so it must not outlive the verifier for which it was captured.
+-- Drops secrets when a source is deleted or gets another verifier. A secret that was captured in a
+-- handshake does not record its verifier, so it must not outlive the verifier for which it was
+-- captured.
 create or replace function hooks_relay.drop_obsolete_secrets()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -218,8 +219,8 @@ $$;
 revoke execute on function hooks_relay.add_source_secret from public;
 
 -- Lets the inspector recognize the newest secret without reading it: returns the header of the
--- encrypted value and the SHA-256 of all of it. The header is two bytes, the key's id, and a nonce
--- of 12 bytes (shared/core/src/secrets/sealed.rs).
+-- encrypted value and the SHA-256 of all of it. The header consists of two bytes, the id of the
+-- encryption key, and a nonce of 12 bytes (shared/core/src/secrets/sealed.rs).
 create or replace function hooks_relay.source_secret_digest(source_name text)
     returns table (header bytea, sha256 bytea)
     language sql stable security definer set search_path = pg_catalog, pg_temp as $$
@@ -290,7 +291,7 @@ revoke execute on function hooks_relay.erase_source_secrets from public;
 
 -- The head of each source, both with and without *samples*: the events of `hooksctl send`, and
 -- events that ingest has fetched from the provider's API. We sign samples ourselves, so they don't
--- prove that the provider's webhooks work. Any check of that must read `provider_sequence` and
+-- prove that the provider's webhooks work. To check that they work, read `provider_sequence` and
 -- `provider_received_at`, which ignore samples.
 --
 -- Only storing a sample writes the columns `…_without_samples`. If an event has followed the last
@@ -336,8 +337,8 @@ create or replace function hooks_relay.has_lasted(
     language sql stable
     return since + duration <= until or since > now() + interval '1 minute';
 
--- For each source that seems to reject its provider's requests, or did within the last hour: the
--- series of rejections that shows it best.
+-- The sources that seem to reject their provider's requests, or did within the last hour. Each has
+-- one row, with the series of rejections that is the best evidence.
 --
 -- - `is_persistent`: the series has lasted long enough to be worth an alert.
 -- - `is_over`: the source or its provider was corrected, as far as anybody can tell yet.
@@ -372,7 +373,7 @@ from (
     where provider_last_at > now() - interval '1 hour'
     union all
     -- Requests that may or may not be the provider's count until the next accepted event. Anybody
-    -- can send such a request, so if the source has worked before, it takes three.
+    -- can send such a request, so if the source has worked before, a series needs three of them.
     select source, false, requests, first_at, last_at, last_status, last_reason,
         requests >= 3 and hooks_relay.has_lasted(first_at, '5 minutes', now())
             and head.provider_received_at > 'epoch',

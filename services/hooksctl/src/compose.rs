@@ -6,8 +6,8 @@ use hooks_core::service::dev::{in_compose, is_development};
 use std::path::Path;
 use url::Url;
 
-/// How to call Compose in production. Without these files, it would start the development services
-/// instead.
+/// The command that calls Compose in production. Without these files, Compose would start the
+/// development services instead.
 const IN_PRODUCTION: &str =
     "docker compose -f docker-compose.yml -f deploy/docker-compose.production.yml";
 
@@ -15,12 +15,13 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// Whether hooksctl runs under Compose, and `base` is the address of `service` in that project.
+/// Whether hooksctl runs under Compose, and `base` is the address of `service` in the same Compose
+/// project.
 pub fn is_project_service(service: &str, base: &Url) -> bool {
     in_compose() && base.host_str() == Some(service)
 }
 
-/// Returns the administrator's token for a service of the project, but only in development.
+/// Returns the administrator's token for a service of the Compose project, but only in development.
 pub fn token(service: &str, base: &Url) -> Option<Secret> {
     if !is_project_service(service, base) || !is_development(&variable) {
         return None;
@@ -31,7 +32,7 @@ pub fn token(service: &str, base: &Url) -> Option<Secret> {
         .map(Secret::from)
 }
 
-/// Returns the address at which a browser on the host reaches a service of the project.
+/// Returns the address at which a browser on the host reaches a service of the Compose project.
 pub fn published_url(service: &str, base: &Url) -> Option<Url> {
     if !is_project_service(service, base) {
         return None;
@@ -51,7 +52,7 @@ pub fn is_lost_with_container(file: &Path) -> bool {
     in_compose() && file.parent().is_some_and(is_on_root_file_system)
 }
 
-/// Returns how the user calls Compose for this project, or `None` outside Compose.
+/// Returns the command with which the user calls Compose, or `None` outside Compose.
 pub fn command() -> Option<&'static str> {
     if !in_compose() {
         return None;

@@ -19,7 +19,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use url::Url;
 
-/// The name of the folder.
+/// The name of the folder in which `dev` keeps its files.
 pub const NAME: &str = ".hooks";
 /// The file of tokens: a name and a token on each line.
 pub const TOKENS: &str = "tokens";
@@ -86,7 +86,7 @@ pub fn sign_in_link(folder: &Path, inspector: &str) -> Result<Option<String>> {
 pub struct DevFolder(PathBuf);
 
 impl DevFolder {
-    /// Finds the nearest folder, from the current one upwards.
+    /// Finds the nearest `.hooks`, in the working directory or above it.
     pub fn find() -> Option<Self> {
         if !HAS_DEV || IS_IGNORED.load(Ordering::Relaxed) {
             return None;

@@ -46,7 +46,8 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     sync_name(to)
 }
 
-/// Syncs a file that was written in place, because it is too large for [`write()`].
+/// Syncs a file and its name. This is for a file that the caller has written directly, because it
+/// is too large for [`write()`].
 pub fn finish(file: &File, path: &Path) -> io::Result<()> {
     files::sync(file)?;
     sync_name(path)

@@ -42,7 +42,7 @@ impl From<Exit> for ExitCode {
 #[error("{}", message.as_deref().unwrap_or("the command has ended"))]
 pub struct CommandError {
     pub exit: Exit,
-    /// `None` if there is nothing more to print.
+    /// The text to print. `None` ends the command silently.
     message: Option<String>,
     is_erased: bool,
 }
@@ -68,7 +68,8 @@ impl CommandError {
         Self::new(Exit::NotFound, message)
     }
 
-    /// Reports that the requested event was erased. The exit code is that of a missing event.
+    /// Reports that the requested event was erased. The exit code is the same as for a missing
+    /// event.
     pub fn erased(message: impl Into<String>) -> Self {
         Self {
             is_erased: true,

@@ -88,8 +88,8 @@ enum Command {
 }
 
 impl Command {
-    /// Whether to select the profile before the command runs. The commands listed here need no
-    /// profile, or select it themselves.
+    /// Whether to select the *profile* (a saved relay and token) before the command runs. The
+    /// commands listed here need no profile, or select it themselves.
     fn needs_profile(&self) -> bool {
         !matches!(
             self,

@@ -15,7 +15,7 @@ pub struct ProcessIdentity {
     pub pid: i32,
     /// The start time in the system's own format. It is only compared, never parsed.
     pub started: String,
-    /// The name of its program.
+    /// The file name of its program, without the folder.
     pub program: String,
 }
 
@@ -49,7 +49,8 @@ impl ProcessIdentity {
     }
 
     /// True only if the process with this id is certainly the same one: it started at the same
-    /// time, runs the same program and, if /proc shows its environment, belongs to this folder.
+    /// time, runs the same program and, if /proc shows its environment, was started for the
+    /// `.hooks` folder at `folder`.
     pub fn is_still_running(&self, folder: &str) -> bool {
         let same_start = start_time(self.pid).is_some_and(|time| time == self.started);
         let same_program = program_name(self.pid).is_some_and(|name| name == self.program);

@@ -11,8 +11,8 @@ use std::time::Duration;
 pub struct Dependencies {
     /// Supplies the time against which signatures and held webhooks are checked.
     pub clock: Clock,
-    /// Sends the requests that fetch a provider's keys or confirm a subscription at the provider.
-    /// With `None`, ingest sends real HTTPS requests.
+    /// Sends the requests that fetch a provider's public keys or confirm a subscription at the
+    /// provider. With `None`, ingest sends real HTTPS requests.
     pub fetch: Option<Arc<dyn Fetch>>,
     /// Collects trace spans. The default collects none.
     pub spans: Spans,

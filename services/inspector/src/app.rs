@@ -177,8 +177,8 @@ pub fn build(
     })
 }
 
-/// Starts checking that `HOOKS_SECRET_KEYS` belongs to this database. Without any keys, the
-/// inspector still becomes ready, but it can't store secrets.
+/// Starts checking that `HOOKS_SECRET_KEYS` belongs to this database. Without any encryption keys,
+/// the inspector still becomes ready, but it can't store secrets.
 fn check_keys(
     runtime: &ServiceRuntime,
     pool: &Pool,

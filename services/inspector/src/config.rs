@@ -1,4 +1,4 @@
-//! The keys of hooks.yaml that the inspector reads.
+//! The settings in hooks.yaml that the inspector reads.
 
 use hooks_core::config::{Config, ConfigTable, ReadConfig};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
@@ -11,17 +11,17 @@ use std::sync::Arc;
 /// The newest configuration. A reload replaces it.
 pub type LiveConfig = RwLock<Arc<InspectorConfig>>;
 
-/// The inspector's configuration. It dereferences to the keys that all services share.
+/// The inspector's configuration. It dereferences to the settings that all services share.
 #[derive(Debug, Clone, derive_more::Deref)]
 pub struct InspectorConfig {
-    /// The keys that all services share.
+    /// The settings that all services share.
     #[deref]
     pub common: Config,
     /// The section `inspector`.
     pub inspector: InspectorSettings,
     /// The section `push`.
     pub push: DeliverySettings,
-    /// The keys of `push` that limit timeouts.
+    /// The settings in `push` that limit timeouts.
     pub time_limits: TimeLimits,
 }
 

@@ -36,8 +36,9 @@ pub struct AppState {
     pub sources: Arc<SourcesSnapshot>,
     /// The verification schemes of `sources`.
     pub schemes: Arc<Schemes>,
-    /// Shared by all clones, so that each snapshot is compiled once.
-    newest: Arc<Mutex<CompiledSources>>,
+    /// The most recent snapshot of the sources. All clones share it, so that each snapshot is
+    /// compiled only once.
+    latest_sources: Arc<Mutex<CompiledSources>>,
     process: Arc<ProcessState>,
 }
 
@@ -61,9 +62,11 @@ pub struct RecentFindings {
 pub struct CachedFinding {
     /// What the API shows.
     pub finding: Finding,
-    /// The group of failures that contains nearly all of the finding's events, if there is one.
+    /// The group of failures with the error that nearly all events in `finding.sequences` have
+    /// failed with, if there is such an error.
     pub group: Option<FailureGroup>,
-    /// Whether the finding lists only some of the examined events that meet its condition.
+    /// Whether other failed events, beyond those in `finding.sequences`, also have what the finding
+    /// describes, such as the same currency.
     pub has_more_events: bool,
 }
 
@@ -76,7 +79,8 @@ pub struct ProcessState {
     pub standby: Option<Standby>,
     /// The memory for the bodies of downloads and exports.
     pub download_memory: DownloadMemory,
-    /// Limits how many database connections live lists may use, so that some remain for pages.
+    /// Limits how many database connections the streams of new events may use, so that some remain
+    /// for other requests.
     pub live_reads: Semaphore,
     /// Held while findings are computed, so that only one subscription is examined at a time.
     pub findings_lock: Arc<tokio::sync::Mutex<()>>,
@@ -91,12 +95,12 @@ pub struct ProcessState {
     pub keyring: Option<Keyring>,
     /// Whether `keyring` belongs to this database. None if there is no keyring.
     pub key_check: Option<KeyCheck>,
-    /// Which destinations pushes may use. A reload replaces it.
+    /// Which destinations subscriptions may send to. A reload replaces it.
     pub policy: RwLock<Policy>,
     pub resolver: Arc<dyn Resolver>,
-    /// Checks and previews scripts, in child processes.
+    /// Checks and previews subscriptions' scripts, in child processes.
     pub scripts: hooks_outgoing::script::Runner,
-    /// Set if `hooksctl dev` started this inspector.
+    /// The settings from `hooksctl dev`. None unless that command started this inspector.
     pub dev: Option<DevSettings>,
     /// How long a request body may take to arrive.
     pub body_time: Duration,
@@ -118,7 +122,7 @@ impl AppState {
     pub fn new(process: ProcessState) -> Self {
         let sources = process.live_sources.current();
         let schemes = Arc::new(Schemes::default().updated(&sources));
-        let newest = Arc::new(Mutex::new(CompiledSources {
+        let latest_sources = Arc::new(Mutex::new(CompiledSources {
             sources: sources.clone(),
             schemes: schemes.clone(),
         }));
@@ -128,26 +132,26 @@ impl AppState {
             config,
             sources,
             schemes,
-            newest,
+            latest_sources,
             process: Arc::new(process),
         }
     }
 
     /// The state with the newest configuration and sources. Compiles the sources that have changed.
     pub fn current(&self) -> Self {
-        let mut newest = self.newest.lock();
+        let mut latest = self.latest_sources.lock();
         let sources = self.live_sources.current();
-        if !Arc::ptr_eq(&sources, &newest.sources) {
-            *newest = CompiledSources {
+        if !Arc::ptr_eq(&sources, &latest.sources) {
+            *latest = CompiledSources {
                 sources: sources.clone(),
-                schemes: Arc::new(newest.schemes.updated(&sources)),
+                schemes: Arc::new(latest.schemes.updated(&sources)),
             };
         }
 
         Self {
             config: self.live_config.read().clone(),
             sources,
-            schemes: newest.schemes.clone(),
+            schemes: latest.schemes.clone(),
             ..self.clone()
         }
     }
@@ -187,7 +191,7 @@ impl AppState {
     }
 
     /// Whether the source has the setting `recover`, which asks its provider for missed events.
-    pub fn recovers(&self, name: &str) -> bool {
+    pub fn has_recovery(&self, name: &str) -> bool {
         self.source(name).is_some_and(|source| source.has_recover)
     }
 

@@ -86,7 +86,7 @@ pub struct Running {
     schedule: watch::Sender<Arc<MaintenanceSchedule>>,
     sources: LiveSources,
     dependencies: Dependencies,
-    /// The configuration at the start.
+    /// The configuration at startup, to which a reload compares the settings that need a restart.
     started_with: PushConfig,
     server: Server,
 }
@@ -117,7 +117,7 @@ impl service::RunningService for Running {
         let worker_config = WorkerConfig::new(&config, &*self.dependencies.wrap_sender)?;
         let schedule = MaintenanceSchedule::new(&config)?;
 
-        // The sources come first, because the new configuration makes the worker read its
+        // Update the sources first, because the new configuration makes the worker read its
         // subscriptions again.
         self.sources.reconfigure(&config);
         self.worker_config.send_replace(Arc::new(worker_config));
@@ -290,7 +290,7 @@ struct SharedParts {
 /// Wakes tasks before their next poll.
 #[derive(Clone, Default)]
 struct Wakers {
-    /// Wakes the claiming loop and the scan.
+    /// Wakes the claiming loop, and the task that scans the database for work.
     work: Arc<WorkList>,
     /// Wakes the task that applies filters.
     new_events: Arc<Notify>,

@@ -15,7 +15,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-/// How many subscriptions get their own label in a counter. All others share `LABEL_OF_OTHERS`.
+/// The maximum number of subscriptions that get their own label in a counter. All others share
+/// `LABEL_OF_OTHERS`.
 const MAX_LABELS: usize = 1_000;
 const LABEL_OF_OTHERS: &str = "(others)";
 
@@ -242,8 +243,7 @@ fn every_outcome() -> Family<OutcomeLabel, Counter> {
 }
 
 impl Metrics {
-    /// Counts the result of an attempt.
-    pub fn attempt(&self, outcome: Outcome) {
+    pub fn count_outcome(&self, outcome: Outcome) {
         self.attempts.get_or_create(&OutcomeLabel(outcome)).inc();
     }
 }

@@ -25,8 +25,8 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-/// The memory for connections whose token is not checked yet: about 5,000 listeners that reconnect
-/// at once.
+/// The memory for connections whose token is not checked yet. It is enough for about 5,000
+/// listeners that reconnect at once.
 const UNAUTHENTICATED_BYTES: u64 = 128 << 20;
 /// The memory for downloads and exports. One client may take three quarters of it, and the rest
 /// still holds GitHub's largest body, which has 25 MiB.
@@ -35,7 +35,7 @@ const DOWNLOAD_BYTES: usize = 100 << 20;
 const FIXED_CONNECTIONS: u32 = 2;
 /// Backfill reads leave a part of the pool to other requests. With 5, that part is a fifth.
 const RESERVED_CONNECTION_RATIO: usize = 5;
-/// The most connections that are reserved in this way.
+/// The maximum number of connections that backfill reads leave to other requests.
 const MAX_RESERVED_CONNECTIONS: usize = 4;
 const ABOUT: &str =
     "This is the subscribe service of hooks. It streams events from /subscribe/<source>.\n";
@@ -48,9 +48,9 @@ const USER_TIMEOUT: Duration = Duration::from_secs(60);
 /// Values that tests replace.
 #[derive(Debug, Clone)]
 pub struct Dependencies {
-    /// Determines which events are stale in an initial backfill.
+    /// The clock that determines which events are stale in an initial backfill.
     pub clock: Clock,
-    /// How long a source keeps its ring after its last listener has left.
+    /// How long a source's newest events stay in memory after its last listener has left.
     pub ring_idle: Duration,
     /// How many new streams may wait for the database at the same time.
     pub max_waiting_streams: usize,
@@ -74,7 +74,7 @@ impl Default for Dependencies {
 pub struct Running {
     /// What every service has: its addresses, readiness, metrics and background tasks.
     pub runtime: ServiceRuntime,
-    live: LiveSources,
+    live_sources: LiveSources,
     hub: Arc<Hub>,
     registry: Registry,
     reports: Arc<ReportPolicy>,
@@ -119,7 +119,7 @@ pub async fn build(
         Standby::new(&target, options, pool_size, pool.clone())
             .watched(readiness, metrics, shutdown)
     });
-    let live = LiveSources::new(&config, pool.clone(), None);
+    let live_sources = LiveSources::new(&config, pool.clone(), None);
     let database = Database::new(pool, standby);
 
     let subscribe_metrics = SubscribeMetrics::register(metrics);
@@ -127,7 +127,7 @@ pub async fn build(
     let gauge = subscribe_metrics.held_streams.clone();
     let hub = Hub::start(
         settings,
-        live.clone(),
+        live_sources.clone(),
         database.clone(),
         subscribe_metrics,
         &runtime.essential,
@@ -153,7 +153,12 @@ pub async fn build(
     };
     let listener_writer = start_watchers(&service, &runtime.essential, instance.id);
     runtime.tasks.push(listener_writer);
-    follow_sources(&mut runtime, &live, Arc::clone(&hub), registry.clone());
+    follow_sources(
+        &mut runtime,
+        &live_sources,
+        Arc::clone(&hub),
+        registry.clone(),
+    );
 
     let server =
         serve(listener, &runtime, service, &config).map_err(|error| runtime.cannot_serve(error))?;
@@ -161,7 +166,7 @@ pub async fn build(
 
     Ok(Running {
         runtime,
-        live,
+        live_sources,
         hub,
         registry,
         reports,
@@ -207,18 +212,18 @@ fn start_watchers(
 /// Applies each later change of the sources.
 fn follow_sources(
     runtime: &mut ServiceRuntime,
-    live: &LiveSources,
+    live_sources: &LiveSources,
     hub: Arc<Hub>,
     registry: Registry,
 ) {
-    runtime.follow_sources(live, move |_| {
+    runtime.follow_sources(live_sources, move |_| {
         update_sources(&hub, &registry);
         std::future::ready(Ok(()))
     });
 }
 
-/// Applies the newest snapshot. Only the streams of sources that no longer exist are cut; deleted
-/// ones stay readable.
+/// Applies the newest snapshot of the sources, and cuts the streams of sources that it no longer
+/// has. Deleted managed sources stay in the snapshot, so they stay readable.
 fn update_sources(hub: &Hub, registry: &Registry) {
     for removed_feed in hub.update_sources() {
         registry.cut_where(CutReason::SourceGone, |stream| {
@@ -309,7 +314,7 @@ impl service::RunningService for Running {
         rules::check(config)?;
         self.reports
             .set_stores_responses(config.record_error_responses);
-        self.live.reconfigure(config);
+        self.live_sources.reconfigure(config);
         update_sources(&self.hub, &self.registry);
         Ok(ReloadOutcome::InPlace)
     }

@@ -59,7 +59,7 @@ impl StreamUpdate {
     }
 
     /// Formats the update as a notice, an ordinary message for clients whose API hides comments.
-    /// `cursor` is the position at which the client resumes. `source` is only set in streams of
+    /// `cursor` is the position at which the client resumes. Pass `source` only in a stream of
     /// several sources.
     pub fn notice(self, cursor: i64, source: Option<&str>) -> Bytes {
         let notice = match self {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub fn merge(listeners: Vec<Listener>) -> impl Stream<Item = Result<Bytes, Infallible>> {
     let open_streams: Vec<Arc<OpenStream>> = listeners
         .iter()
-        .map(|listener| Arc::clone(listener.open_stream()))
+        .map(|listener| Arc::clone(listener.registry_entry()))
         .collect();
     let mut cursors: Vec<(Arc<str>, i64)> = open_streams
         .iter()

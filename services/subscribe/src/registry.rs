@@ -1,5 +1,6 @@
 //! Lists the open streams of this process, so that background tasks can inspect them. Those tasks
-//! *cut* a stream, which means closing its connection, if it has stalled or lost its token.
+//! *cut* a stream, which means closing its connection, if it has stalled or its token is no longer
+//! valid.
 
 use crate::metrics::SubscribeMetrics;
 use crate::socket::StreamSocket;
@@ -53,7 +54,7 @@ pub struct OpenStream {
     pub has_credentials: bool,
     pub source: Arc<str>,
     pub since: OffsetDateTime,
-    /// Where the client forwards events to, if it is a forwarder that reports its results.
+    /// The origin to which the client forwards events, if it is a forwarder that reports results.
     pub forward_target: Option<String>,
     cursor: AtomicI64,
     /// How often the server polled the stream for the next chunk.

@@ -13,7 +13,7 @@ use std::time::Duration;
 /// Checks the sources of `hooks.yaml`.
 ///
 /// # Errors
-/// A source's verifier is invalid. The error names the source and the key.
+/// A source's verifier is invalid. The error names the source and the setting.
 pub fn check(config: &Config) -> Result<(), StartError> {
     for (name, source) in config.file_sources() {
         max_age(source, config).map_err(|error| format!("sources.{name}.{error}"))?;
@@ -31,7 +31,7 @@ pub struct SourceRules {
     /// An initial backfill skips events that were signed longer ago than this. None if the source's
     /// events never become stale.
     pub max_age: Option<Duration>,
-    /// Send nothing until the source is resumed.
+    /// Whether the source is paused. Its streams then send no events.
     pub paused: bool,
 }
 

@@ -26,8 +26,8 @@ use tokio_postgres::Error;
 const MAX_EVENTS: i64 = 1_000;
 const MAX_BYTES: i64 = 32 << 20;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
-/// The limit for the events in one page of an export, which stays in memory until it is sent. A
-/// single event can be larger.
+/// The maximum size of the events in one page of an export, which stays in memory until it is sent.
+/// A single event can be larger.
 const MAX_EXPORT_BYTES: i64 = 4 << 20;
 /// How many statements are sent without waiting for earlier results.
 const PIPELINE_DEPTH: usize = 16;
@@ -298,8 +298,8 @@ pub async fn export_candidates(
     candidates(connection, source, query, MAX_EXPORT_BYTES).await
 }
 
-/// Lists the next events to check, up to and including the event with which their total size
-/// exceeds `max_bytes`.
+/// Lists the next events to check. It stops after the event that takes their total size above
+/// `max_bytes`.
 async fn candidates(
     connection: &Connection,
     source: &str,

@@ -7,8 +7,8 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-/// Kernel buffer for data that the client has not read yet, in bytes. Fixed, because Linux would
-/// otherwise grow it to several megabytes for each slow reader.
+/// The size of the kernel's buffer for data that the client has not read yet. It is fixed, because
+/// Linux would otherwise grow it to several megabytes for each slow reader.
 const SEND_BUFFER_BYTES: usize = 128 << 10;
 
 /// A duplicate of an accepted connection's socket. It uses a file descriptor of its own.

@@ -25,15 +25,15 @@ const LISTENER_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const FORWARD_WRITE_DELAY: Duration = Duration::from_millis(500);
 /// How often to update the last use of the tokens of open streams.
 const TOKEN_USE_INTERVAL: Duration = Duration::from_secs(60);
-/// How often a stream is sampled within `stall_timeout`.
+/// How many times a stream's progress is sampled within `stall_timeout`.
 const STALL_SAMPLES: u32 = 6;
-/// The shortest time between two samples, for very short timeouts.
+/// The minimum time between two samples, which matters if `stall_timeout` is very short.
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// The stall timeout of a client whose streams wait for memory. Behind a proxy, progress shows in
 /// steps of about 100 KB, for which a slow reader needs several seconds.
 const BLOCKED_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Cuts the streams that their token may no longer read.
+/// Cuts the streams whose token is no longer valid, or no longer allows them.
 pub async fn watch_tokens(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
     let watching = async {
         loop {

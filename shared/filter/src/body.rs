@@ -11,12 +11,13 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io::Read;
 
-/// The largest body after decompression. A compressed body can grow a thousandfold and more.
+/// The maximum size of a body after decompression. A compressed body can grow a thousandfold and
+/// more.
 const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
-/// The most content encodings of one body. Real senders compress only once, and each further layer
-/// costs another pass over the body.
+/// The maximum number of content encodings on one body. Real senders compress only once, and each
+/// further layer costs another pass over the body.
 const MAX_ENCODINGS: usize = 2;
-/// The most fields of a form. A parsed field needs much more memory than its text.
+/// The maximum number of fields in a form. A parsed field needs much more memory than its text.
 const MAX_FIELDS: usize = 10_000;
 /// The field of a form in which GitHub and Slack send JSON.
 const JSON_FIELD: &str = "payload";
@@ -93,7 +94,7 @@ impl BodyFormat {
         self.decompress_up_to(body, MAX_DECOMPRESSED_BYTES)
     }
 
-    /// Like [`Self::decompress`], but gives up at a lower limit.
+    /// Like [`Self::decompress`], but with the caller's own size limit.
     ///
     /// # Errors
     /// An encoding is unknown or broken, or its result has more than `max_bytes`.

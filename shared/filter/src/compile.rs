@@ -10,12 +10,12 @@ use std::cmp::Ordering;
 /// The maximum size of a filter. Together with the next two limits, it bounds the work for each
 /// event (see filters.md).
 pub const MAX_BYTES: usize = 8 * 1024;
-/// The most levels of nested objects and lists in a filter.
+/// The maximum nesting depth of objects and lists in a filter.
 const MAX_DEPTH: usize = 16;
-/// The most conditions in a whole filter.
+/// The maximum number of conditions in a whole filter.
 const MAX_CONDITIONS: usize = 64;
 
-/// The members of an event.
+/// The top-level members of an event, as filters see it.
 const MEMBERS: [&str; 6] = ["type", "body", "headers", "query", "path", "method"];
 /// All operators, as error messages list them.
 const OPERATORS: &str =
@@ -28,7 +28,7 @@ pub enum Subject {
     Event,
     /// Headers, whose names are in lower case.
     Headers,
-    /// The type, which is a string.
+    /// The event's type, which is a string.
     Type,
     /// Any other JSON value.
     Any,
@@ -66,10 +66,10 @@ pub fn compile(text: &str, subject: Subject) -> Result<(Json, Condition), Filter
 
     let mut compiler = Compiler::default();
     let condition = compiler.condition(json.root(), "where", subject);
-    if compiler.conditions > MAX_CONDITIONS {
+    if compiler.condition_count > MAX_CONDITIONS {
         let problem = format!(
             "has {} conditions, but the limit is {MAX_CONDITIONS}",
-            compiler.conditions
+            compiler.condition_count
         );
         compiler.error("where", problem);
     }
@@ -86,7 +86,7 @@ struct Compiler {
     errors: Vec<FilterError>,
     /// The number of conditions so far: literals, and operators other than `$or`, `$and` and
     /// `$not`. An empty `{}` or `[]` counts too, because each can cost a pass over the body.
-    conditions: usize,
+    condition_count: usize,
 }
 
 impl Compiler {
@@ -119,13 +119,13 @@ impl Compiler {
             return Condition::Array(self.list(node, path, Subject::Any));
         }
 
-        self.conditions += 1;
+        self.condition_count += 1;
         Condition::Value(vec![ValueTest::Equals(Literal::read(node))])
     }
 
     fn list(&mut self, node: Node<'_>, path: &str, subject: Subject) -> Vec<Condition> {
         if node.elements().next().is_none() {
-            self.conditions += 1;
+            self.condition_count += 1;
         }
 
         let elements = node.elements().enumerate();
@@ -160,7 +160,7 @@ impl Compiler {
         }
 
         if names.is_empty() {
-            self.conditions += 1;
+            self.condition_count += 1;
         }
         if !tests.is_empty() {
             others.push(Condition::Value(tests));
@@ -211,7 +211,7 @@ impl Compiler {
             if subject == Subject::Event {
                 return self.report_expected(path, "a member of the event, $or, $and or $not");
             }
-            self.conditions += 1;
+            self.condition_count += 1;
         }
 
         if matches!(

@@ -178,8 +178,8 @@ impl Literal {
         }
     }
 
-    /// Whether both are the same JSON. The order of members does not matter. An object with a
-    /// duplicate name never equals a literal.
+    /// Whether the node is the same JSON as this literal. The order of members does not matter. An
+    /// object with a duplicate name never equals a literal.
     pub fn equals(&self, node: Node<'_>) -> bool {
         match self {
             Self::Scalar(scalar) => node.scalar().is_some_and(|value| value == *scalar),

@@ -13,28 +13,28 @@ use std::sync::OnceLock;
 
 /// Splits a stored event type into single types.
 ///
-/// The type of a batch lists the different types of its items, separated by `, `.
+/// A batch is stored with the distinct types of its items, separated by `, `.
 pub fn split_types(event_type: &str) -> impl Iterator<Item = &str> {
     event_type.split(", ")
 }
 
-/// The parts of a stored event from which [`Document::event`] builds a document.
+/// The parts of a stored event. [`Document::event`] builds a document from them.
 #[derive(Debug, Clone)]
 pub struct EventParts<'a> {
-    /// The type. For a batch, the types of its items; see [`split_types`].
+    /// The event's type. For a batch, the types of its items; see [`split_types`].
     pub event_type: Option<&'a str>,
     /// The HTTP method, as received.
     pub method: &'a str,
     /// The path and query, as received.
     pub target: &'a [u8],
-    /// Names and values. Filters see values that are not UTF-8 with replacement characters.
+    /// The headers' names and values. Filters see each invalid UTF-8 sequence as U+FFFD.
     pub headers: &'a [(Vec<u8>, Vec<u8>)],
     /// The body as received, which may be compressed.
     pub body: Bytes,
 }
 
-/// What filters are applied to. It can be shared by threads, and one document serves any number of
-/// filters: the body is parsed when the first filter needs it.
+/// The event or JSON value that filters are applied to. It can be shared by threads, and one
+/// document serves any number of filters: the body is parsed when the first filter needs it.
 #[derive(Debug)]
 pub struct Document(DocumentContent);
 
@@ -77,7 +77,7 @@ impl Document {
         Self(DocumentContent::Event(Box::new(EventObject::new(event))))
     }
 
-    /// Any JSON value, for [`Filter::for_json`](crate::Filter::for_json).
+    /// The document for any JSON value, to use with [`Filter::for_json`](crate::Filter::for_json).
     ///
     /// # Errors
     /// When the text is not valid JSON.
@@ -120,8 +120,8 @@ impl Document {
     /// types, the values of its headers and query parameters, and every scalar in its body. Stops
     /// when `visit` returns false.
     ///
-    /// Skips each body field for whose name `is_credential` returns true, with everything inside
-    /// it. The empty name stands for the whole body.
+    /// `is_credential` gets the name of each body field. If it returns true, the field and its
+    /// contents are skipped. If it returns true for the empty name, the whole body is skipped.
     pub fn each_bare_value(
         &self,
         is_credential: &dyn Fn(&str) -> bool,
@@ -161,7 +161,8 @@ impl Document {
             .is_some_and(|reason| reason != UnreadableBody::OtherType)
     }
 
-    /// The size of the body in memory, in bytes. Decompresses it if necessary.
+    /// The size of the body in bytes, as received or decompressed, whichever is larger. Calling
+    /// this decompresses the body.
     pub fn body_bytes(&self) -> usize {
         let DocumentContent::Event(root) = &self.0 else {
             return 0;
@@ -171,7 +172,8 @@ impl Document {
         decompressed_bytes.max(root.raw_body.len())
     }
 
-    /// The document as a whole. The type of a batch is a list.
+    /// The document as a whole. If a batch has several types, its member `type` is an array of
+    /// them.
     pub(crate) fn root(&self) -> Value<'_> {
         match &self.0 {
             DocumentContent::Event(root) => Value::Event(EventView {
@@ -183,7 +185,7 @@ impl Document {
         }
     }
 
-    /// Whether the document passes a test, or, if it is a batch, one of its items does.
+    /// Whether the document passes a test. A batch also passes if one of its items does.
     pub(crate) fn any(&self, needs_body: bool, test: impl Fn(Value<'_>) -> bool) -> bool {
         let Value::Event(whole) = self.root() else {
             return test(self.root());
@@ -244,7 +246,7 @@ fn type_member(list: Node<'_>, types: &[Node<'_>]) -> Option<String> {
     })
 }
 
-/// The most members that [`type_member`] tries. Each costs a pass over the batch.
+/// The maximum number of members that [`type_member`] tries. Each costs a pass over the batch.
 const MAX_CANDIDATES: usize = 4;
 
 /// An event as a JSON object. Its body is decompressed and parsed at most once.

@@ -131,7 +131,7 @@ pub struct Exclusion {
     pub condition: String,
     /// Whether the document has nothing at `path`.
     pub is_missing: bool,
-    /// Set if the condition fails only because the body cannot be read.
+    /// Why the body cannot be read, if it can't and the condition is about the body.
     pub unreadable: Option<UnreadableBody>,
     /// The body field that the user may have meant instead, such as `body.method` for `method`.
     pub shadowed_field: Option<String>,

@@ -21,7 +21,7 @@ struct PathIndex {
     unindexed: Vec<usize>,
 }
 
-/// The most values that are indexed per document and path. Lists can have millions of elements.
+/// The maximum number of indexed values per document and path. Lists can have millions of elements.
 const MAX_VALUES: usize = 100;
 
 impl DocumentIndex {
@@ -110,8 +110,8 @@ impl PathIndex {
     }
 }
 
-/// Visits the tests that the index can answer, each with its path: those that every matching
-/// document must pass, and that only a scalar can pass.
+/// Visits the tests that the index can answer, each with its path. Such a test must be passed by
+/// every matching document, and only a scalar can pass it.
 fn visit_required_tests(
     condition: &Condition,
     path: &[String],

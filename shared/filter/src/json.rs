@@ -22,7 +22,7 @@ pub struct Json {
     text: Bytes,
     /// The values in the order of the text. The name of a member comes before its value.
     entries: Vec<JsonEntry>,
-    /// The largest number of nested arrays and objects.
+    /// The deepest nesting of arrays and objects in the text.
     pub depth: usize,
 }
 
@@ -290,7 +290,7 @@ impl<'a> Node<'a> {
     }
 
     /// Visits the text of every string, number, `true`, `false` and `null` in this value, at any
-    /// depth. Skips the members for whose name `skips` returns true. Stops, and returns false, when
+    /// depth. Skips a member if `skips` returns true for its name. Stops, and returns false, when
     /// `visit` returns false.
     pub(crate) fn each_scalar(
         self,

@@ -24,11 +24,11 @@ pub struct EventSearch {
 /// An event as a search sees it.
 #[derive(Clone, Copy)]
 pub struct SearchableEvent<'a> {
-    /// The event's own id and the provider's.
+    /// The id that hooks gave the event, and the provider's id for it.
     pub ids: &'a [&'a str],
     /// The event's content. The caller must have masked the credentials in headers and query.
     pub document: &'a Document,
-    /// Whether a field of the body holds a credential, by its name.
+    /// Says whether the body field with this name holds a credential.
     pub is_credential: &'a dyn Fn(&str) -> bool,
 }
 
@@ -96,7 +96,7 @@ impl EventSearch {
         &self.conditions
     }
 
-    /// Everything except the bare values.
+    /// The search's conditions as a filter, without the bare values.
     pub fn filter(&self) -> Option<&Filter> {
         self.filter.as_ref()
     }

@@ -4,8 +4,8 @@
 use crate::document::{Document, Value};
 use crate::field::Field;
 
-/// The body field that the built-in name at this position in a filter shadows, if the event has
-/// such a field. For the position `$and[1].method`, that is `body.method`.
+/// If a filter has a built-in name at this position, and the event's body has a field of the same
+/// name, returns that field. For the position `$and[1].method`, it is `body.method`.
 pub(crate) fn shadowed_field(position: &str, document: &Document) -> Option<String> {
     let path: Vec<&str> = position
         .split('.')

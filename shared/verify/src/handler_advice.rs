@@ -9,7 +9,7 @@ use crate::schemes::template::Template;
 use crate::{Preset, can_sign, preset};
 use serde_json::Value;
 
-/// The note that is shown for every provider that checks its URL with a handshake.
+/// The note that is shown for every provider that checks a source's URL with a handshake.
 pub const HANDSHAKE_NOTE: &str = "Ingest responds to the provider's check of the URL itself, so \
     your handler never gets that request. If your library waits for it before it accepts events, \
     turn that off.";
@@ -26,7 +26,7 @@ pub enum SignatureObstacle {
 }
 
 impl SignatureObstacle {
-    /// Finds the obstacle that handlers face with this `verifier` setting, if there is any.
+    /// Finds the obstacle that a handler faces with this `verifier` setting, if there is one.
     pub fn of(verifier: &Value) -> Option<Self> {
         let tables = scheme_tree::tables(verifier);
         if let Some(table) = tables.iter().find(|table| covers_url(table)) {

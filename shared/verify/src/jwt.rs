@@ -8,7 +8,7 @@ pub struct JwtParts<'a> {
     pub header: &'a str,
     /// The second part, also called the payload.
     pub claims: &'a str,
-    /// The third part.
+    /// The third part, which proves who issued the token.
     pub signature: &'a str,
     /// What the signature covers: the header, a dot, and the claims.
     pub signed_text: &'a str,
@@ -24,7 +24,8 @@ impl<'a> JwtParts<'a> {
         Some(parts)
     }
 
-    /// Splits a text that begins with a token, and takes all the rest for the signature.
+    /// Splits a text that begins with a token. Everything after the second dot goes into
+    /// `signature`, including any text that follows the token.
     ///
     /// This is for searching. To verify a token, use [`Self::split`].
     pub fn split_leniently(text: &'a str) -> Option<Self> {

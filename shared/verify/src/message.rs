@@ -23,7 +23,7 @@ pub struct Message<'a> {
     pub id: &'a str,
     /// The event's type, for schemes that send it in a header.
     pub event_type: Option<&'a str>,
-    /// The time to sign at.
+    /// The time to put into the signature.
     pub now: OffsetDateTime,
 }
 
@@ -78,11 +78,11 @@ impl SigningChanges {
             .retain(|(existing_name, _)| !existing_name.eq_ignore_ascii_case(name));
 
         self.headers.push((name.to_owned(), value.into()));
-        self.replace(name);
+        self.remove_header(name);
     }
 
     /// Marks an earlier header of this name for removal.
-    pub(super) fn replace(&mut self, name: &str) {
+    pub(super) fn remove_header(&mut self, name: &str) {
         let is_listed = self
             .replaces
             .iter()

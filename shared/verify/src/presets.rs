@@ -47,11 +47,11 @@ pub struct Preset {
     /// body, such as GET, is listed only if the URL is signed, because one signature would
     /// otherwise be valid for every query.
     pub more_methods: &'static [String],
-    /// Set if the provider tests a URL with deliberately wrong signatures.
+    /// How to recognize the provider's test of a URL, if it includes deliberately wrong signatures.
     pub signature_check: Option<&'static SignatureCheck>,
     /// The scheme: a table, a list of alternatives, or a combination.
     pub verifier: &'static Value,
-    /// How to connect the provider. Only the most used providers have it.
+    /// How to connect the provider. Only the most used providers have these instructions.
     pub setup: Option<&'static Setup>,
     /// The fields that say what an event is about.
     pub summary: Option<&'static SummaryFields>,
@@ -174,12 +174,13 @@ fn has_word(preset: &Preset, word: &str) -> bool {
 pub struct Setup {
     /// Where to enter the source's URL.
     pub url: String,
-    /// Whether the provider shows the secret or an extra key only after you have entered the URL.
+    /// Whether the provider shows the secret or the value of an [`ExtraKey`] only after you have
+    /// entered the URL.
     #[serde(default)]
     pub url_first: bool,
     /// How to get the secret. `None` if the provider signs with a certificate instead.
     pub secret: Option<SecretSetup>,
-    /// Keys that the source needs in addition to `verifier` and the secret.
+    /// The configuration keys that the source needs in addition to `verifier` and the secret.
     #[serde(default)]
     pub keys: Vec<ExtraKey>,
     /// The provider's own program that forwards its events to a developer's machine.
@@ -235,11 +236,11 @@ impl ProviderCli {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OrderingSetup {
-    /// The fields to read the key from. The first field that has a value is used.
+    /// The fields to read the ordering key from. The first field that has a value is used.
     pub fields: Vec<String>,
-    /// What the events with one key have in common, as a noun: `customer`.
+    /// What the events with the same ordering key have in common, as a noun: `customer`.
     pub subject: String,
-    /// Describes the key to users.
+    /// Describes the ordering key to users.
     pub text: String,
 }
 
@@ -269,9 +270,9 @@ pub enum SecretOrigin {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ExtraKey {
-    /// The key, such as `verify_token`.
+    /// The key's name, such as `verify_token`.
     pub name: String,
-    /// What to set it to.
+    /// Tells users which value to enter.
     pub text: String,
     /// Whether the key belongs to the source or to its `verifier`.
     pub level: KeyLevel,
@@ -279,7 +280,7 @@ pub struct ExtraKey {
     pub example: Value,
 }
 
-/// The mapping that contains a key.
+/// The mapping of `hooks.yaml` that contains an [`ExtraKey`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeyLevel {

@@ -151,7 +151,7 @@ impl Renewer {
     }
 
     /// Signs a request again at `now`, with the secrets that made the old signature. If none of
-    /// those is still configured, the first secret signs. With
+    /// those secrets is still configured, the first secret signs. With
     /// [`VerifierSettings::secrets_are_newest_first`], newer secrets sign too, and come first.
     ///
     /// The caller must know that the request was verified with the scheme `id`. Returns `None` if

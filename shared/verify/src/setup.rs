@@ -11,7 +11,8 @@ use crate::{ExposeSecret as _, Preset, Secret, SettingsError, VerifierSettings, 
 use serde_json::Value;
 
 impl Preset {
-    /// The keys that a source with this preset needs besides `verifier` and the secret.
+    /// The configuration keys that a source with this preset needs besides `verifier` and the
+    /// secret.
     fn extra_keys(&self) -> &'static [ExtraKey] {
         match self.setup {
             Some(setup) => &setup.keys,
@@ -81,8 +82,8 @@ impl ExtraKey {
 }
 
 impl Setup {
-    /// For a provider without a secret, the verifier's key whose value can be entered as the
-    /// source's secret instead, such as PayPal's `webhook_id`.
+    /// If the provider has no secret, returns the setting whose value users can enter as the
+    /// source's secret, such as PayPal's `webhook_id`.
     pub fn key_in_place_of_secret(&self) -> Option<&ExtraKey> {
         if self.secret.is_some() {
             return None;
@@ -133,7 +134,7 @@ pub fn mistaken_secrets(settings: &VerifierSettings) -> Vec<SettingsError> {
                 continue;
             };
 
-            let key = schemes::check::secret_key(number, secrets.len());
+            let key = schemes::check::secret_path(number, secrets.len());
             let mistake = SettingsError::new(key, message);
             if !mistakes.contains(&mistake) {
                 mistakes.push(mistake);

@@ -262,8 +262,8 @@ fn has_shared_secret(table: &Table) -> bool {
     }
 }
 
-/// Whether a [`Signer`] can exist for this verifier. It cannot if only the provider has the key, or
-/// if there is no key.
+/// Whether a [`Signer`] can exist for this verifier. It cannot if only the provider has the signing
+/// key, or if the scheme has no signature.
 pub fn can_sign(verifier: &Value) -> bool {
     signing_table(verifier).is_ok_and(|table| has_shared_secret(&table))
 }

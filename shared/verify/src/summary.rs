@@ -5,10 +5,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The most characters that are shown of one value. That is enough for most ids and titles.
+/// The maximum number of characters shown for one value. That is enough for most ids and titles.
 const MAX_CHARACTERS: usize = 80;
 
-/// The currencies of ISO 4217 that do not have two decimals.
+/// The currencies of ISO 4217 that have no decimals. Most have two.
 const NO_DECIMALS: [&str; 17] = [
     "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "UYI", "VND",
     "VUV", "XAF", "XOF", "XPF",
@@ -44,7 +44,8 @@ enum FactTemplate {
     Money {
         amount: String,
         currency: String,
-        /// If `amount` is a running total: its value before the event, which is subtracted.
+        /// If `amount` is a running total, this points to the total before the event, which is
+        /// subtracted.
         previous: Option<String>,
     },
 }

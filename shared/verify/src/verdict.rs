@@ -42,8 +42,8 @@ pub struct VerifiedEvent {
     /// the same body.
     pub dedupe: Option<Dedupe>,
     /// The minimum time for which a request with the same `dedupe` must count as a duplicate, even
-    /// if the source's `dedupe_window` is shorter. Set if somebody who can read events could
-    /// otherwise reuse the signature. It lasts at least as long as the signature is valid.
+    /// if the source's `dedupe_window` is shorter. It lasts at least as long as the signature is
+    /// valid. `None` unless somebody who can read events could otherwise reuse the signature.
     pub min_dedupe_window: Option<Duration>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
@@ -107,7 +107,7 @@ pub enum Dedupe {
 }
 
 impl Dedupe {
-    /// Computes the key that an event shares with its duplicates.
+    /// Computes the deduplication key, which an event shares with its duplicates.
     ///
     /// The key is SHA-256 of the variant's name and values. Each value has a length prefix, so that
     /// different lists never have the same key.
@@ -130,7 +130,8 @@ impl Dedupe {
         hash.finalize().into()
     }
 
-    /// The name of the variant inside a key. Keys are stored, so these names must not change.
+    /// The name of the variant inside a deduplication key. Those keys are stored, so these names
+    /// must not change.
     fn kind(&self) -> &'static str {
         match self {
             Self::Ids(_) => "id",
@@ -146,12 +147,11 @@ impl Dedupe {
 pub struct ChallengeResponse {
     /// The HTTP status code.
     pub status: u16,
-    /// Names and values, to send in this order.
+    /// The headers' names and values, to send in this order.
     pub headers: Vec<(String, String)>,
     /// The exact bytes that the provider expects.
     pub body: Vec<u8>,
-    /// The kind of handshake, for the records: `echo`, `fixed`, `hmac`, `store_secret`, `origin` or
-    /// `subscription`.
+    /// The kind of handshake: `echo`, `fixed`, `hmac`, `store_secret`, `origin` or `subscription`.
     pub kind: &'static str,
     /// Whether the handshake had a valid signature. Many handshakes are unsigned.
     pub is_signed: bool,
@@ -269,7 +269,7 @@ impl Reason {
     }
 }
 
-/// Longest id or event type that is stored unchanged, in bytes.
+/// The maximum length of an id or an event type that is stored unchanged.
 const MAX_TEXT_BYTES: usize = 255;
 
 /// Returns an id unchanged if it is short and printable, and otherwise its digest, so that any id

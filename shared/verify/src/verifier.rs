@@ -103,8 +103,8 @@ impl Verifier {
         self.schemes.verify(&RequestView::new(*request), now)
     }
 
-    /// The keys that must be fetched (see [`super::KeyStore::fill`]) before this request can be
-    /// verified: at most one for each scheme.
+    /// The public keys that must be fetched (see [`super::KeyStore::fill`]) before this request can
+    /// be verified: at most one for each scheme.
     pub fn required_keys(&self, request: &Request<'_>) -> Vec<KeyRequest> {
         let view = RequestView::new(*request);
         self.schemes
@@ -132,7 +132,7 @@ impl Verifier {
     }
 
     /// The values of `WWW-Authenticate` for a 401. Some senders reveal their password only after
-    /// they have seen one.
+    /// they have seen this header.
     pub fn www_authenticate(&self) -> Vec<&'static str> {
         let mut all: Vec<_> = self
             .schemes
@@ -229,7 +229,7 @@ fn table_with<'a>(
 }
 
 /// The settings of the response `key` (`ack` or `reject`), in the order in which they apply: first
-/// the scheme's, then the source's, which override them key by key.
+/// the scheme's settings, then the source's, which override them one by one.
 fn response_tables<'a>(
     key: &str,
     tables: &[&'a Table],
@@ -419,7 +419,8 @@ fn merge(earlier: VerifiedEvent, later: VerifiedEvent) -> VerifiedEvent {
 
 /// Verifies a request that must pass one of the parts.
 ///
-/// If all fail, returns the rejection of the first part that the request came closest to passing.
+/// If all parts fail, returns the rejection of the part that the request came closest to passing.
+/// The earlier part wins a tie.
 fn verify_any(
     parts: &[SchemeTree<Scheme>],
     view: &RequestView<'_>,

@@ -160,7 +160,7 @@ pub async fn numbers_and_deliveries_continue_after_a_restore() {
     ledger::until_delivered(&stack, 100, 60 * SECOND).await;
 
     ledger::set_receiver_response(&stack, Duration::ZERO, 503).await;
-    load::send(stack.ingest(), "owed", 50, 8).await;
+    load::send(stack.ingest(), "backlog", 50, 8).await;
     stack
         .until_psql(30 * SECOND, "select count(*) from deliveries", "150")
         .await;

@@ -29,8 +29,8 @@ pub struct Global {
     /// The saved profile that the command uses. Set by [`Self::select_profile`].
     #[arg(skip)]
     pub saved_profile: Option<Profile>,
-    /// A service whose given address is not that of the local relay. Set by
-    /// [`Self::select_profile`].
+    /// The first service for which the user has given an address other than the local relay's, if
+    /// any. Set by [`Self::select_profile`].
     #[arg(skip)]
     pub other_relay_service: Option<ServiceKind>,
     #[arg(
@@ -93,7 +93,7 @@ impl Global {
         self.endpoint(ServiceKind::Ingest)
     }
 
-    /// Returns the profile that an option or a variable names.
+    /// Returns the profile name from `--profile` or `HOOKS_PROFILE`.
     pub fn profile_name(&self) -> Option<&str> {
         self.profile.as_deref().filter(|name| !name.is_empty())
     }
@@ -141,7 +141,7 @@ impl Global {
     }
 
     /// Whether the user gave an address for this service that is not the local relay's. The local
-    /// address is that of `dev` in this folder, or else the default.
+    /// address is the one that `dev` uses in this folder, or else the default.
     fn points_to_other_relay(&self, service: ServiceKind) -> bool {
         let Ok(Some(given)) = self.given_url(service) else {
             return false;
@@ -190,7 +190,7 @@ impl Global {
     /// Chooses the profile when the user has not named one.
     ///
     /// If an address is given, this is the profile with that address. Otherwise it is the current
-    /// profile, except in the folder of `dev`, where no profile is used.
+    /// profile, unless `dev` has run in this folder, in which case no profile is used.
     fn implied_profile(&self) -> Option<Profile> {
         for service in ServiceKind::ALL {
             let Some(base) = self.given_url(service).transpose() else {

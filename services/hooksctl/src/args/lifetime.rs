@@ -17,8 +17,8 @@ pub fn parse_for_invite(text: &str) -> Result<Duration, FieldError> {
     parse_up_to(text, invite::MAX_LIFETIME)
 }
 
-/// Parses a lifetime. One above the maximum is an error, because the server would silently shorten
-/// it.
+/// Parses a lifetime. A lifetime above the maximum is an error, because the server would silently
+/// shorten it.
 fn parse_up_to(text: &str, max_lifetime: Duration) -> Result<Duration, FieldError> {
     let lifetime = parse_duration(text)?;
 

@@ -2,7 +2,7 @@
 
 use super::period::Period;
 
-/// The most rows to request per page. This matches the inspector's default page size.
+/// The maximum number of rows to request per page. This matches the inspector's default page size.
 const MAX_PAGE_ROWS: u32 = 100;
 
 #[derive(Debug, clap::Args)]

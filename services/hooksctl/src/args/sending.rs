@@ -65,7 +65,7 @@ pub struct SendOptions {
     /// Time limit for a response
     #[arg(
         long,
-        value_parser = attempt_timeout,
+        value_parser = parse_attempt_timeout,
         default_value = "30s",
         value_name = "DURATION",
         requires = "to",
@@ -291,7 +291,8 @@ impl SendOptions {
         }
     }
 
-    /// The `--sign-with` that a suggested command can add to these options.
+    /// Returns the `--sign-with` that a suggested command can add, or `None` if these options
+    /// already sign or transform the events.
     async fn suggested_signing(&self, source: &str) -> Option<SignWith> {
         if !self.keeps_provider_signature() {
             return None;
@@ -322,7 +323,7 @@ fn is_in_environment(server: &str) -> bool {
     std::env::var("HOOKS_SERVER").is_ok_and(|value| value == server)
 }
 
-fn attempt_timeout(text: &str) -> Result<Duration, FieldError> {
+fn parse_attempt_timeout(text: &str) -> Result<Duration, FieldError> {
     let timeout = parse_duration(text)?;
     if timeout < MIN_ATTEMPT_TIMEOUT {
         return Err("must be at least 10ms".into());

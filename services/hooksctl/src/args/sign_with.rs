@@ -37,7 +37,7 @@ pub fn parse_scheme_and_secret(text: &str) -> anyhow::Result<Signing> {
 
     let preset = preset(scheme)
         .ok_or_else(|| CommandError::usage(format!("--sign-with: {}", unknown_preset(scheme))))?;
-    let secret = secret(reference)?;
+    let secret = read_secret(reference)?;
 
     let signing = Signing::preset(preset.name, &[secret]).map_err(|errors| {
         let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
@@ -58,7 +58,7 @@ pub fn suggested_value(text: &str) -> String {
 /// because errors are ignored here.
 pub(crate) async fn secrets(text: &str, source: &str) -> Vec<Secret> {
     if let Some((_, reference)) = text.split_once(':') {
-        return secret(reference).into_iter().collect();
+        return read_secret(reference).into_iter().collect();
     }
 
     match Definition::find(&signing::config_file(), source).await {
@@ -68,7 +68,7 @@ pub(crate) async fn secrets(text: &str, source: &str) -> Vec<Secret> {
 }
 
 /// The error for `auto` when there is no hooks.yaml, usually because the relay runs elsewhere.
-fn without_config(source: &str) -> CommandError {
+fn missing_config_error(source: &str) -> CommandError {
     let (scheme, replace) = match preset(&source.replace('-', "_")) {
         Some(preset) => (preset.name, ""),
         None => (
@@ -90,7 +90,7 @@ async fn signing_of_source(source: &str) -> anyhow::Result<Signing> {
     let path = signing::config_file();
     let Some(definition) = Definition::find(&path, source).await? else {
         if !path.exists() {
-            return Err(without_config(source).into());
+            return Err(missing_config_error(source).into());
         }
 
         let alternative = Hint::verbatim("--sign-with PRESET:@FILE");
@@ -103,11 +103,11 @@ async fn signing_of_source(source: &str) -> anyhow::Result<Signing> {
 /// Fails if the option would sign a script's output with the provider's secret.
 ///
 /// The receiver would believe that the provider has sent that output. `source` is `None` if
-/// hooksctl cannot read its definition.
+/// hooksctl cannot read the source's definition.
 pub fn check_for_script(text: &str, source: Option<&Source>) -> Result<(), CommandError> {
     let uses_source_secret = match text.split_once(':') {
         Some((_, reference)) => {
-            let given_secret = secret(reference)?;
+            let given_secret = read_secret(reference)?;
             source
                 .iter()
                 .flat_map(|source| &source.secrets)
@@ -129,7 +129,7 @@ pub fn check_for_script(text: &str, source: Option<&Source>) -> Result<(), Comma
 const EXAMPLES: &str =
     "standard_webhooks:@FILE, standard_webhooks:env:NAME or standard_webhooks:whsec_…";
 
-fn secret(reference: &str) -> Result<Secret, CommandError> {
+fn read_secret(reference: &str) -> Result<Secret, CommandError> {
     let text = value::read("--sign-with", reference)?;
     if text.is_empty() {
         return Err(CommandError::usage(format!(

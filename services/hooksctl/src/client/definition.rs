@@ -36,7 +36,8 @@ pub struct Definition {
 impl Definition {
     /// Finds a source in the file, or else in the database.
     ///
-    /// The database is used only if hooksctl has its URL and keys, as in the folder of `dev`.
+    /// The database is used only if hooksctl has its URL and encryption keys, as it does in a
+    /// folder where `dev` runs.
     pub async fn find(path: &Path, name: &str) -> Result<Option<Self>> {
         let config = local_config(path, name)?;
         if let Some(source) = config.file_sources().get(name).cloned() {
@@ -109,8 +110,8 @@ impl Definition {
         if let Some(recover) = settings.get_mut("recover")
             && recover.is_object()
         {
-            // The API never returns the key for recovery. Only ingest uses that key, so a
-            // placeholder is enough.
+            // The API never returns the provider's API key for recovery. Only ingest uses that key,
+            // so a placeholder is enough.
             let key = hooks_core::config::RecoverSettings::credential_name(recover);
             recover[key] = "placeholder".into();
         }

@@ -59,7 +59,7 @@ impl ExportPages {
         self.next.is_some()
     }
 
-    /// Fetches the next page's lines. The last line lacks its final member `last` and its line
+    /// Fetches the next page's lines. The last line lacks its final JSON member `last` and its line
     /// break, which the caller adds. Returns `None` if no event of that page matches the search.
     pub async fn fetch(&mut self, endpoint: &Endpoint) -> Result<Option<Bytes>> {
         let Some(query) = &self.next else {

@@ -137,7 +137,7 @@ impl Endpoint {
 #[derive(Debug)]
 pub struct Rejection {
     pub status: StatusCode,
-    /// The kind of error. Only the inspector sends one.
+    /// The error code. Only the inspector sends such codes.
     pub code: Option<ErrorCode>,
     /// The server's message, shortened and safe for a terminal.
     pub message: String,

@@ -93,8 +93,9 @@ pub struct Endpoint {
     pub base: Url,
     /// Whether the address comes from `.hooks/urls` rather than from the user.
     pub is_from_folder: bool,
-    /// Set if the user has given the address of another service, but not of this one. `base` is
-    /// then only the default, which would lead to a different relay, so requests fail.
+    /// The other service for which the user has given an address, if they gave none for this
+    /// service. `base` is then only the default, which would lead to a different relay, so requests
+    /// fail.
     pub named_instead: Option<ServiceKind>,
     token: Option<Secret>,
     http: reqwest::Client,
@@ -193,8 +194,8 @@ impl Endpoint {
         }
     }
 
-    /// Fails if the user has selected another relay, but has not given this service's address
-    /// there.
+    /// Fails if the user has given another service's address at a different relay, but no address
+    /// for this service.
     pub fn expect_same_relay(&self) -> Result<(), CommandError> {
         let Some(named) = self.named_instead else {
             return Ok(());

@@ -21,7 +21,7 @@ pub struct Profile {
     pub inspector: String,
     pub subscribe: String,
     pub ingest: String,
-    /// `None` after `logout`.
+    /// The token that `login` has saved, or `None` after `logout`.
     #[debug(skip)]
     pub token: Option<String>,
 }

@@ -25,7 +25,7 @@ pub struct Signing {
     address: Option<String>,
 }
 
-/// Returns the path in `HOOKS_CONFIG`, or else that of `hooks.yaml` in this folder.
+/// Returns the path in `HOOKS_CONFIG`, or else `hooks.yaml` in this folder.
 pub fn config_file() -> PathBuf {
     match std::env::var_os("HOOKS_CONFIG") {
         Some(path) if !path.is_empty() => PathBuf::from(path),
@@ -83,8 +83,8 @@ pub fn compile(definition: &Definition) -> Result<Signing> {
     })
 }
 
-/// How to make the provider of a preset send an event, to append to a sentence without a full stop.
-/// Empty if that is not known.
+/// Returns advice on how to make a preset's provider send an event, or an empty string if there is
+/// none. It starts with a full stop, because it is appended to an unfinished sentence.
 pub fn test_event_advice(preset: Option<&str>) -> String {
     let setup = preset.and_then(|name| hooks_verify::preset(name)?.setup);
     match setup.and_then(|setup| setup.test_event.as_deref()) {

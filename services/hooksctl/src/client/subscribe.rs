@@ -20,7 +20,7 @@ use reqwest::header::LINK;
 use serde_json::value::RawValue;
 use std::ops::RangeInclusive;
 
-/// Events per page, unless a query needs fewer.
+/// How many events to request per page, unless a query needs fewer.
 const MAX_PAGE_EVENTS: i64 = 100;
 /// How many events to fetch in advance, without their large bodies.
 const PREFETCHED_EVENTS: usize = 8;
@@ -30,8 +30,9 @@ const MIN_GAP: i64 = 1_000_000;
 /// A part of an export.
 #[derive(Debug)]
 pub struct ExportPage {
-    /// The events as JSON lines. The last line lacks its member `last` and its line break, because
-    /// only the caller knows whether more events follow. `None` if no event of this page matches.
+    /// The events as JSON lines. The last line lacks its JSON member `last` and its line break,
+    /// because only the caller knows whether more events follow. `None` if no event of this page
+    /// matches.
     pub open_lines: Option<Bytes>,
     pub next: Option<ListQuery>,
 }

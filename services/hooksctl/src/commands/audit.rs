@@ -75,7 +75,7 @@ pub struct Args {
     #[arg(long)]
     outcome: Option<AuditOutcome>,
     #[command(flatten)]
-    window: ListOptions,
+    listing: ListOptions,
     /// Print all matching entries as csv or jsonl
     #[arg(long, value_name = "FORMAT", conflicts_with = "limit")]
     export: Option<ExportFormat>,
@@ -88,10 +88,10 @@ async fn list(global: &Global, args: Args) -> Result<()> {
         action,
         target,
         outcome,
-        window,
+        listing,
         export,
     } = args;
-    let PeriodBounds { from, until } = window.period.bounds()?;
+    let PeriodBounds { from, until } = listing.period.bounds()?;
 
     if export.is_some() {
         let query = AuditExportQuery {
@@ -113,10 +113,11 @@ async fn list(global: &Global, args: Args) -> Result<()> {
         outcome,
         from,
         until,
-        limit: Some(window.page_size()),
+        limit: Some(listing.page_size()),
         cursor: None,
     };
-    let (events, has_more) = inspector.audit(&query)?.take(window.limit as usize).await?;
+    let limit = listing.limit as usize;
+    let (events, has_more) = inspector.audit(&query)?.take(limit).await?;
 
     if events.is_empty() && !global.json {
         note("No audit entries match.");
@@ -155,7 +156,7 @@ fn cells(event: &AuditEvent) -> Vec<String> {
         printable(&event.id),
         paint.paint(Colour::Faint, &time(event.at)),
         printable(&event.actor),
-        paint.paint(Colour::Strong, &action(&printable(&event.action))),
+        paint.paint(Colour::Strong, &action_in_words(&printable(&event.action))),
         mark.painted(paint, is_unicode()),
         printable(target),
         details
@@ -183,6 +184,6 @@ fn in_words(value: &Value) -> String {
 }
 
 /// Turns an action such as `token.create` into plain words: `token create`.
-fn action(name: &str) -> String {
+fn action_in_words(name: &str) -> String {
     name.replace(['.', '_'], " ")
 }

@@ -78,7 +78,7 @@ fn open(file: &Path) -> Result<Box<dyn BufRead>> {
     Ok(Box::new(BufReader::new(input)))
 }
 
-/// The longest line of input. The largest body that a source can accept fits into it.
+/// The maximum length of a line of input. The largest body that a source can accept fits into it.
 const MAX_LINE_BYTES: u64 = 32 << 20;
 
 /// Reads a line without its line break.

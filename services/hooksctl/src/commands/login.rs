@@ -24,10 +24,10 @@ const MAX_POLL_SECONDS: u64 = 60;
 
 /// Sign in to a relay
 ///
-/// Shows a code that you confirm in a browser. The token can read all your sources. hooksctl saves
-/// it with the relay's addresses as the current profile, and sends it to no other address.
-/// `--profile NAME` names the profile, and --server and --ingest replace the addresses that the
-/// relay offers.
+/// Shows a code that you confirm in a browser. hooksctl then gets a token that can read all your
+/// sources. It saves the token with the relay's addresses as the current profile, and sends it to
+/// no other address. `--profile NAME` names the profile, and --server and --ingest replace the
+/// addresses that the relay offers.
 ///
 /// Talks to the inspector.
 #[derive(Debug, clap::Args)]
@@ -42,7 +42,7 @@ pub struct LoginArgs {
     admin: bool,
 }
 
-/// Sign out and revoke the token of `login`
+/// Sign out and revoke the saved token
 ///
 /// Talks to the inspector.
 #[derive(Debug, clap::Args)]
@@ -55,7 +55,7 @@ pub struct LogoutArgs {}
 pub struct WhoamiArgs {}
 
 pub(crate) async fn login(global: &Global, args: LoginArgs) -> Result<()> {
-    let inspector = relay(global, args.url.as_deref())?;
+    let inspector = choose_inspector(global, args.url.as_deref())?;
     let name = profile_name(global, &inspector.base)?;
     let request = StartPairingRequest {
         scopes: Some(vec!["account".to_owned()]),
@@ -64,13 +64,13 @@ pub(crate) async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     let pairing = inspector.start_pairing(&request).await?;
 
     note(&format!("inspector  {}", inspector.base));
-    let subscribe = address(
+    let subscribe = choose_address(
         global,
         &inspector.base,
         ServiceKind::Subscribe,
         pairing.subscribe_url.as_deref(),
     )?;
-    let ingest = address(
+    let ingest = choose_address(
         global,
         &inspector.base,
         ServiceKind::Ingest,
@@ -87,7 +87,7 @@ pub(crate) async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     }
 
     print_code(&pairing);
-    let token = unless_interrupted(wait(&inspector, &pairing)).await?;
+    let token = unless_interrupted(wait_for_token(&inspector, &pairing)).await?;
 
     save_as_current(Profile {
         name,
@@ -130,7 +130,7 @@ fn save_as_current(profile: Profile) -> Result<()> {
 }
 
 /// Returns the inspector at which to sign in.
-fn relay(global: &Global, url: Option<&str>) -> Result<Inspector> {
+fn choose_inspector(global: &Global, url: Option<&str>) -> Result<Inspector> {
     if let Some(url) = url {
         let advice = "expected the relay's address without a password or query, such as \
                       https://hooks.example.com";
@@ -184,7 +184,7 @@ fn plain_url(text: &str) -> Option<Url> {
 
 /// Chooses and prints the address of a service. `offer` is the address that the inspector suggests,
 /// which is validated because it is untrusted input.
-fn address(
+fn choose_address(
     global: &Global,
     inspector: &Url,
     service: ServiceKind,
@@ -215,7 +215,7 @@ fn unusable_address(service: ServiceKind, why: &str) -> CommandError {
     ))
 }
 
-/// Guesses the address of a service from that of the inspector.
+/// Guesses the address of a service from the inspector's address.
 ///
 /// If the inspector uses its default port, the other services probably use theirs. Otherwise a
 /// proxy probably serves them all at the same address.
@@ -242,7 +242,7 @@ fn is_hosted_with_inspector(inspector: &Url, service: ServiceKind, url: &Url) ->
 }
 
 /// Polls until the code is confirmed, rejected or expired.
-async fn wait(inspector: &Inspector, pairing: &PairingCodes) -> Result<Secret> {
+async fn wait_for_token(inspector: &Inspector, pairing: &PairingCodes) -> Result<Secret> {
     let screen = Screen::with_status(false);
     screen.status("Waiting for the browser".to_owned());
 
@@ -293,8 +293,8 @@ pub(crate) async fn whoami(global: &Global, _: WhoamiArgs) -> Result<()> {
     show_me(global, &global.inspector()?).await
 }
 
-/// The message for a token that belongs to no user. It suggests signing in, except in the folder of
-/// `dev`, where commands would still use the tokens of `dev`.
+/// The message for a token that belongs to no user. It suggests signing in, unless `dev` runs this
+/// relay from the current folder, because commands would then keep using the tokens in `.hooks`.
 fn explain_missing_user(inspector: &Inspector) -> String {
     let base = inspector.base.as_str();
     let dev_url = DevFolder::find().and_then(|folder| folder.url("inspector"));

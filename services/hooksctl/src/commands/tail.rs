@@ -200,7 +200,7 @@ impl Tail {
         if self.screen.json {
             return self.screen.line(&message.to_json()?);
         }
-        self.screen.cut_line(&line(&mut self.lines, message))
+        self.screen.cut_line(&event_line(&mut self.lines, message))
     }
 
     fn move_to(&mut self, source: &str, sequence: i64) {
@@ -269,7 +269,7 @@ impl Tail {
     }
 }
 
-fn line(lines: &mut EventLines, message: &Message) -> String {
+fn event_line(lines: &mut EventLines, message: &Message) -> String {
     let event = format!("{}/{}", printable(&message.source), message.sequence);
     let mut line = lines.start(&time(message.received_at), &event);
     if let Some(size) = lines.size(message.body_bytes()) {

@@ -49,7 +49,7 @@ pub struct ConfigFile {
 impl ConfigFile {
     /// Reads and checks the file. Creates it and its secrets first if they are missing.
     pub fn open(path: &Path, folder: &Folder) -> Result<Self> {
-        secrets::demo_secret(folder)?;
+        secrets::ensure_demo_secret(folder)?;
         folder.write(SCHEMA_FILE, SCHEMA)?;
 
         let is_new = !path.exists();
@@ -103,7 +103,8 @@ impl ConfigFile {
         Ok(Some(change))
     }
 
-    /// The source to use in the example commands of the welcome: `demo`, or else the first source.
+    /// The source for the example commands that `dev` prints at its start: `demo`, or else the
+    /// first source.
     pub fn example_source(&self) -> &str {
         let sources = self.config.file_sources();
         if sources.contains_key(DEMO_SOURCE) {

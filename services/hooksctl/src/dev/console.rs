@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 
 /// The width of the services' names in verbose output.
 const NAME_WIDTH: usize = 11;
-/// The width of the time and the mark before a warning.
+/// The width of the time and the `!` that precede a warning.
 const WARNING_INDENT: usize = 12;
 
 /// A handle for printing, which every task of `dev` can copy.
@@ -23,7 +23,7 @@ pub struct Console {
     pub paint: Paint,
     pub(super) lines: &'static Mutex<EventLines>,
     pub(super) rejections: &'static Mutex<Rejections>,
-    /// Shows the current step on a terminal while `dev` starts. It exists as long as the process.
+    /// Shows the current step on a terminal while `dev` starts. It is never dropped.
     screen: &'static Screen,
     verbose: bool,
 }
@@ -77,7 +77,7 @@ impl Console {
         self.screen.clear();
     }
 
-    /// Prints a warning of `dev` itself.
+    /// Prints a warning, and wraps it on a terminal.
     pub fn warn(self, text: &str) {
         if self.verbose {
             self.log("dev", &self.paint(Colour::Warning, text));

@@ -1,4 +1,4 @@
-//! Migrates the development database and stores the folder's tokens in it.
+//! Migrates the development database, and stores the tokens from the folder `.hooks` in it.
 
 use super::console::Console;
 use super::secrets::{Passwords, Tokens};
@@ -101,7 +101,8 @@ pub(crate) async fn follow_sources(
     Ok(())
 }
 
-/// Adds new managed sources to the scopes of the folder's publish token, without waiting for `dev`.
+/// Adds new managed sources to the scopes of the folder's publish token, at once instead of at the
+/// next check by `dev`.
 pub(crate) async fn update_publish_token(folder: &DevFolder) -> Result<()> {
     let Some(url) = folder.database_url() else {
         return Ok(());
@@ -125,8 +126,8 @@ async fn add_managed_scopes(connection: &Connection, tokens: &[&Secret]) -> Resu
         .map_err(failed)
 }
 
-/// Stores a token that publishes to one source, for Compose in development. It is computed from the
-/// administrator's token, so that every run uses the same one.
+/// Stores a token that publishes to one source, for Compose in development. The token is derived
+/// from the administrator's token, so that it is the same in every run.
 pub(crate) async fn publish_token(admin: &Secret, source: &str) -> Result<Secret> {
     let connection = connect(ConnectionOptions::service("hooksctl publish")).await?;
     let token_bytes = token::hash(&format!("publish {source} {}", admin.expose_secret()));
@@ -163,7 +164,7 @@ async fn store_token(
     Ok(())
 }
 
-/// The major version of the server.
+/// Asks the PostgreSQL server for its major version.
 pub(crate) async fn major_version(url: &Secret) -> Result<u32> {
     let row = open(url)
         .await?

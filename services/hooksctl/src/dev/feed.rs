@@ -27,7 +27,7 @@ const LONG_PAUSE: Duration = Duration::from_secs(10);
 /// How long after an event its first attempt can take to appear.
 const FIRST_ATTEMPT_WINDOW: Duration = Duration::from_secs(5);
 
-/// An open connection to the inspector's live stream.
+/// An open connection to the inspector's stream of new events.
 #[derive(Debug)]
 pub struct Feed {
     inspector: Inspector,
@@ -35,7 +35,7 @@ pub struct Feed {
     parser: Parser,
     /// The status of the deliveries that existed before this `dev` started. They are printed only
     /// if their status changes.
-    earlier_progress: HashMap<DeliveryId, FeedStatus>,
+    earlier_statuses: HashMap<DeliveryId, FeedStatus>,
 }
 
 impl Feed {
@@ -46,19 +46,19 @@ impl Feed {
             inspector,
             response,
             parser: Parser::default(),
-            earlier_progress: progress_by_id(&earlier),
+            earlier_statuses: status_by_id(&earlier),
         })
     }
 
     /// Prints until the task is aborted.
     pub async fn run(self, console: Console) {
         let inspector = self.inspector.clone();
-        let earlier_progress = self.earlier_progress.clone();
+        let earlier_statuses = self.earlier_statuses.clone();
         let received = Notify::new();
 
         tokio::join!(
             self.watch_events(console, &received),
-            watch_deliveries(console, &inspector, &received, earlier_progress)
+            watch_deliveries(console, &inspector, &received, earlier_statuses)
         );
     }
 
@@ -112,7 +112,7 @@ async fn watch_deliveries(
     console: Console,
     inspector: &Inspector,
     received: &Notify,
-    mut last_progress: HashMap<DeliveryId, FeedStatus>,
+    mut last_statuses: HashMap<DeliveryId, FeedStatus>,
 ) {
     let mut poll_quickly_until = Instant::now();
 
@@ -127,8 +127,8 @@ async fn watch_deliveries(
         if let Ok(Some(deliveries)) = page {
             let now = OffsetDateTime::now_utc();
 
-            show_changes(console, &deliveries, &last_progress, now);
-            last_progress = progress_by_id(&deliveries);
+            show_changes(console, &deliveries, &last_statuses, now);
+            last_statuses = status_by_id(&deliveries);
 
             for delivery in &deliveries {
                 if !delivery.state.is_final() {
@@ -149,7 +149,7 @@ async fn newest_deliveries(inspector: &Inspector) -> Result<Option<Vec<Delivery>
     pages.next().await
 }
 
-fn progress_by_id(deliveries: &[Delivery]) -> HashMap<DeliveryId, FeedStatus> {
+fn status_by_id(deliveries: &[Delivery]) -> HashMap<DeliveryId, FeedStatus> {
     deliveries
         .iter()
         .map(|delivery| (delivery.id.clone(), FeedStatus::from(delivery)))
@@ -159,14 +159,14 @@ fn progress_by_id(deliveries: &[Delivery]) -> HashMap<DeliveryId, FeedStatus> {
 fn show_changes(
     console: Console,
     deliveries: &[Delivery],
-    last_progress: &HashMap<DeliveryId, FeedStatus>,
+    last_statuses: &HashMap<DeliveryId, FeedStatus>,
     now: OffsetDateTime,
 ) {
     for delivery in deliveries {
-        let progress = FeedStatus::from(delivery);
-        let previous = last_progress.get(&delivery.id).copied();
-        if progress != previous.unwrap_or(FeedStatus::Nothing) {
-            show_delivery(console, delivery, progress, now);
+        let status = FeedStatus::from(delivery);
+        let previous = last_statuses.get(&delivery.id).copied();
+        if status != previous.unwrap_or(FeedStatus::Nothing) {
+            show_delivery(console, delivery, status, now);
         }
     }
 }
@@ -178,6 +178,7 @@ enum FeedStatus {
     Nothing,
     /// The delivery waits for its debounce period to end.
     Waiting,
+    /// A newer event has replaced this one during the debounce period.
     Replaced,
     Delivered,
     /// The status stays the same through all retries, so only the first failure gets a line.
@@ -211,7 +212,7 @@ fn time_to_next_attempt(delivery: &Delivery, now: OffsetDateTime) -> Duration {
         .unwrap_or_default()
 }
 
-fn show_delivery(console: Console, delivery: &Delivery, progress: FeedStatus, now: OffsetDateTime) {
+fn show_delivery(console: Console, delivery: &Delivery, status: FeedStatus, now: OffsetDateTime) {
     let event = event_name(delivery);
     let name = printable(&delivery.subscription_name);
     let target = format!("→ {name}");
@@ -220,7 +221,7 @@ fn show_delivery(console: Console, delivery: &Delivery, progress: FeedStatus, no
         _ => last_problem(delivery).unwrap_or_else(|| "not sent".to_owned()),
     };
 
-    match progress {
+    match status {
         FeedStatus::Nothing => {}
         FeedStatus::Waiting => {
             let seconds = time_to_next_attempt(delivery, now).as_secs_f64().ceil();

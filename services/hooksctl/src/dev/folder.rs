@@ -10,7 +10,7 @@ use std::io::{Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// The folder to suggest if the project's file system has no permissions, in shell syntax.
+/// The folder to suggest, in shell syntax, if the project's file system ignores permissions.
 const IN_HOME_FOLDER: &str = "~/hooks-dev";
 
 /// The locked folder. The lock ends with the process, however the process ends.

@@ -27,7 +27,8 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Receiving is neutral, so that green always means delivered.
+    /// Returns the symbol and the word to print. `Received` gets a neutral symbol, so that green
+    /// always means delivered.
     fn mark_and_word(self) -> (Mark, &'static str) {
         match self {
             Outcome::Received { .. } => (Mark::Neutral, "received"),

@@ -32,7 +32,7 @@ enum Level {
 }
 
 impl LogRecord {
-    /// A member, safe for a terminal.
+    /// Returns the value of a member as text that is safe for a terminal.
     fn member(&self, name: &str) -> Option<String> {
         self.members.get(name).map(|value| match value {
             Value::String(text) => printable(text),
@@ -44,8 +44,8 @@ impl LogRecord {
 /// Members that every log line has, and that `dev` does not print.
 const COMMON_MEMBERS: [&str; 2] = ["time", "service"];
 
-/// `HOOKS_LOG_LEVEL` for the services: the records that `dev` always shows, and what the user has
-/// asked for.
+/// Returns `HOOKS_LOG_LEVEL` for the services. It enables the log lines that `dev` always shows,
+/// and those that the user's own `HOOKS_LOG_LEVEL` asks for.
 pub fn level(is_verbose: bool) -> String {
     let user_level = std::env::var("HOOKS_LOG_LEVEL").unwrap_or_default();
     if is_verbose {
@@ -86,8 +86,8 @@ pub fn show(console: Console, service: &str, line: &str) {
             let reason = describe_state_reason(Some(DISABLED_BY_WORKER), &stored_reason);
             console.warn(&format!("a subscription was disabled: {reason}"));
         }
-        // Not shown, because `hooksctl sources check` explains weak verifiers, and the feed already
-        // prints a line for each failed delivery.
+        // Not shown, because `hooksctl sources check` explains weak verifiers, and `feed.rs`
+        // already prints a line for each failed delivery.
         target::SOURCE_WARNING | target::DELIVERIES_FAILED => {}
         _ => match record.level {
             Level::Error | Level::Warn => {
@@ -139,7 +139,7 @@ fn describe(record: &LogRecord) -> String {
     format!("{}{}", printable(&record.message), fields(record))
 }
 
-/// Formats each of a record's own members as ` name=value`.
+/// Formats each member as ` name=value`, except for the [`COMMON_MEMBERS`].
 fn fields(record: &LogRecord) -> String {
     let names = record
         .members

@@ -54,8 +54,8 @@ impl ProcessRegistry {
     }
 }
 
-/// Stops the services that a killed `dev` left behind. Leaves a process alone unless it certainly
-/// is one of them.
+/// Stops the services that a killed `dev` left behind. Leaves a process alone unless it is
+/// certainly one of those services.
 pub(crate) async fn stop(folder: &Folder, console: Console) {
     let text = folder.read(FILE).ok().flatten().unwrap_or_default();
     let marker = folder.path().display().to_string();

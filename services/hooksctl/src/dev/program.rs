@@ -25,7 +25,7 @@ pub struct Program {
 }
 
 impl Program {
-    /// Begins to watch a program that was installed together with this one.
+    /// Begins to watch a program, which is assumed to have the same version as hooksctl.
     pub fn new(path: PathBuf) -> Self {
         Self {
             modified_at: modification_time(&path),

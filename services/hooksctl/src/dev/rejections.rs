@@ -3,10 +3,10 @@
 
 use std::time::{Duration, Instant};
 
-/// How often a count is printed, at most.
+/// The minimum time between two lines about the same source and reason.
 pub const COUNT_INTERVAL: Duration = Duration::from_secs(10);
-/// How many combinations of source and reason are counted at a time. Beyond that, every rejection
-/// gets its own line.
+/// The maximum number of combinations of source and reason that are counted at a time. Beyond that,
+/// every rejection gets its own line.
 const MAX_KINDS: usize = 100;
 
 /// The rejections that were printed recently.

@@ -27,7 +27,7 @@ use url::Url;
 
 /// How long to wait for the services. Each is ready only after it has connected to the database.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long to wait for the inspector's live stream.
+/// How long to wait for the inspector's stream of new events to open.
 const FEED_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check `hooks.yaml` for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,7 +57,7 @@ impl Dev {
         verbose: bool,
     ) -> Result<Self> {
         let started = Instant::now();
-        let programs = services::programs()?;
+        let programs = services::program_folder()?;
 
         let parent = config.parent().unwrap_or(Path::new("/"));
         let folder = Arc::new(Folder::open(parent)?);
@@ -117,7 +117,7 @@ impl Dev {
     }
 
     /// Starts the database, or uses `HOOKS_DATABASE_URL`, and migrates the schema. Returns the
-    /// administrator's URL.
+    /// database URL with which it has migrated.
     async fn start_database(&mut self) -> Result<Secret> {
         if let Ok(url) = std::env::var("HOOKS_DATABASE_URL")
             && !url.is_empty()
@@ -334,7 +334,7 @@ impl Dev {
         self.console.clear();
     }
 
-    /// Leaves without stopping anything. The next `dev` stops what still runs.
+    /// Warns that `dev` exits without stopping anything, and that the next `dev` will clean up.
     pub fn abandon(&self) {
         let dev = Hint::dev("");
         self.console.warn(&format!(

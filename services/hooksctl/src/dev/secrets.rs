@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 pub const SUPERUSER: &str = "postgres";
 /// The file with the demo source's secret.
 pub const DEMO_SECRET: &str = "demo_secret";
-/// [`hint`] reveals no characters of a token up to this length.
+/// [`abbreviated`] reveals no characters of a token up to this length.
 const SHORT_TOKEN_BYTES: usize = 20;
 
 /// The passwords of the database's roles.
@@ -58,7 +58,7 @@ impl Passwords {
     }
 }
 
-/// The tokens that hooksctl uses in this folder.
+/// The tokens that other commands use when they run in the folder of `dev`.
 #[derive(Debug, Clone)]
 pub struct Tokens {
     pub listener: Secret,
@@ -91,7 +91,7 @@ impl Tokens {
 }
 
 /// Shortens a token to its beginning and end, so that its owner can recognise it.
-pub fn hint(token: &Secret) -> String {
+pub fn abbreviated(token: &Secret) -> String {
     let text = token.expose_secret();
     if text.len() > SHORT_TOKEN_BYTES
         && let Some(head) = text.get(..6)
@@ -111,7 +111,7 @@ pub fn secret_keys(folder: &Folder) -> Result<Secret> {
 }
 
 /// Creates the secret of the source `demo`, if it is missing.
-pub fn demo_secret(folder: &Folder) -> Result<()> {
+pub fn ensure_demo_secret(folder: &Folder) -> Result<()> {
     folder.read_or_create(DEMO_SECRET, || {
         format!("whsec_{}\n", STANDARD.encode(random::<24>()))
     })?;
@@ -176,12 +176,12 @@ mod tests {
     }
 
     #[test]
-    fn hint_shows_only_the_ends_of_a_token() {
+    fn abbreviation_shows_only_the_ends_of_a_token() {
         let token = token::mint();
 
-        let hint = hint(&token);
+        let short = abbreviated(&token);
 
-        assert_eq!(hint.chars().count(), 10);
-        assert!(token.expose_secret().starts_with(&hint[..6]));
+        assert_eq!(short.chars().count(), 10);
+        assert!(token.expose_secret().starts_with(&short[..6]));
     }
 }

@@ -22,7 +22,7 @@ const ADDRESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to ask the services whether they are ready, and how long each may take to respond.
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READY_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many changes of the configuration can wait for a supervisor.
+/// The maximum number of configuration changes that can be queued for a supervisor.
 const MAX_QUEUED_RELOADS: usize = 16;
 
 /// A service that `dev` runs.
@@ -92,9 +92,8 @@ pub struct Services {
     shutdown_guard: DropGuard,
 }
 
-/// The folder of this program, which must also contain the services' programs. Checked before
-/// anything starts.
-pub fn programs() -> Result<PathBuf> {
+/// Returns the folder that contains hooksctl. Fails unless it also contains the services' programs.
+pub fn program_folder() -> Result<PathBuf> {
     let executable = std::env::current_exe().context("the path of this program is not known")?;
     let folder = executable
         .parent()
@@ -125,7 +124,7 @@ pub fn programs() -> Result<PathBuf> {
 }
 
 impl Services {
-    /// Starts all four. `url_for` returns the database URL for a role.
+    /// Starts all four services. `url_for` returns the database URL for a role.
     pub fn start(
         programs: &Path,
         common: &CommonSettings,

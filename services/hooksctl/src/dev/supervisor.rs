@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 const STOP_TIMEOUT: Duration = Duration::from_secs(35);
 /// How long a push-worker may take beyond `push.drain`. Its last writes can take 15 seconds.
 const DRAIN_MARGIN: Duration = Duration::from_secs(20);
-/// The pause after the first crash. It doubles with each further one, up to [`MAX_PAUSE`].
+/// The pause after the first crash. It doubles with each further crash, up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// Keeps the doubling from overflowing. The pause has reached its maximum by then.
@@ -70,6 +70,7 @@ pub enum ConfigChange {
     Sources,
     /// Other settings too, but none that a push-worker reads only at its start.
     Settings,
+    /// A setting that a push-worker reads only at its start, and possibly others.
     Anything,
 }
 
@@ -86,7 +87,7 @@ impl ConfigChange {
     }
 }
 
-/// Why the supervisor no longer watches a process.
+/// Why a service's process has ended.
 enum ProcessEnd {
     ByItself(std::io::Result<ExitStatus>),
     Stopping,

@@ -2,7 +2,7 @@
 
 use super::config::ConfigFile;
 use super::console::Console;
-use super::secrets::{Tokens, hint};
+use super::secrets::{Tokens, abbreviated};
 use super::services::Services;
 use crate::output::{Colour, Hint, Mark, hooksctl, is_unicode, launcher_command, stdout_width};
 use console::measure_text_width;
@@ -10,7 +10,7 @@ use hooks_core::ExposeSecret as _;
 use std::path::Path;
 use std::time::Duration;
 
-/// The width of the welcome in a wide terminal or a file.
+/// The width of the welcome message in a wide terminal or a file.
 const MAX_WIDTH: usize = 100;
 /// The column in which the values of the rows begin.
 const VALUE_COLUMN: usize = 13;
@@ -37,8 +37,8 @@ impl Urls {
         }
     }
 
-    /// The contents of `.hooks/urls`, for the other commands in this folder. The database URL
-    /// contains a password, as the file `passwords` does.
+    /// The contents of `.hooks/urls`, for the other commands in this folder. The file is as secret
+    /// as `.hooks/passwords`, because the database URL contains a password.
     pub fn to_file(&self, database_url: &hooks_core::Secret) -> String {
         let lines = [
             ("ingest", &self.ingest),
@@ -71,7 +71,7 @@ pub struct Welcome<'a> {
     pub late_services: &'a [String],
     /// The major version of PostgreSQL.
     pub postgresql: u32,
-    /// The inspector's address, with a code that signs in if possible.
+    /// The inspector's address, if possible as a single-use sign-in link.
     pub browser_url: &'a str,
 }
 
@@ -220,8 +220,8 @@ pub fn show_all(console: Console, folder: &Path, welcome: &Welcome<'_>, tokens: 
     console.line(&format!(
         "{}listener {}, admin {} in {}; hooksctl uses them in this folder",
         label("tokens"),
-        hint(&tokens.listener),
-        hint(&tokens.admin),
+        abbreviated(&tokens.listener),
+        abbreviated(&tokens.admin),
         folder.join(crate::discovery::TOKENS).display()
     ));
     if let Some(command) = Hint::extend_path() {

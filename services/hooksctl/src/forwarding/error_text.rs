@@ -9,7 +9,7 @@ use hooks_outgoing::handler_error::{
 };
 use hooks_verify::mask::Secrets;
 
-/// How many lines may follow the headline.
+/// The maximum number of lines after the *headline*, which is the error's one-line summary.
 const MAX_DETAILS: usize = 3;
 /// Parts of a path that identify library code. Stack frames in libraries are left out, because they
 /// would hide the handler's own frames.
@@ -23,8 +23,8 @@ const LIBRARY_PATHS: [&str; 5] = [
 /// The number of words in `File "views.py", line 5, in hook`, with room for a space in the path.
 const MAX_FRAME_WORDS: usize = 7;
 
-/// Returns the error's one-line summary (its *headline*), the lines that continue it, and where the
-/// error was raised. All lines are masked and safe for a terminal.
+/// Returns the error's headline, the lines that continue it, and where the error was raised. All
+/// lines are masked and safe for a terminal.
 pub fn lines(body: &[u8], is_cut_off: bool, secrets: &Secrets) -> Vec<String> {
     let mask = |text: &str| secrets.mask(text);
     let error = HandlerError::find(body, is_cut_off, MAX_READ_BYTES, &mask);

@@ -16,8 +16,8 @@ use hooks_verify::ExpiredSignature;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
-/// How long a script may wait for a free slot. Events are sent one at a time, so it only waits for
-/// its child process to start.
+/// How long the `--transform` script may wait for a child process to run in. Events are sent one at
+/// a time, so it only ever waits for that process to start.
 const MAX_SLOT_WAIT: Duration = Duration::from_secs(30);
 
 /// One attempt to deliver an event.
@@ -31,11 +31,11 @@ pub struct Attempt {
     pub is_sent_again: bool,
     /// What the script has passed to `console.log`.
     pub logs: Vec<String>,
-    /// The headers that the request lacked. See [`masked_headers`].
+    /// The names of the headers that were masked, and so not sent. See [`masked_headers`].
     pub masked: Vec<String>,
-    /// Set if the request had a signature that had already expired.
+    /// The request's signature, if it had already expired.
     pub expired: Option<ExpiredSignature>,
-    /// Whether the request had a renewed signature instead of the provider's stale one.
+    /// Whether the request had a renewed signature instead of the stale original.
     pub is_renewed: bool,
     /// Whether the attempt has failed, and `replay` could renew the signature without
     /// `--sign-with`.
@@ -83,8 +83,8 @@ pub fn masked_headers(message: &Message, request: &Request) -> Vec<String> {
     names
 }
 
-/// The plan that applies if no options are given: the target gets the provider's request as it
-/// arrived.
+/// Returns how to build requests if no options are given: the target gets the provider's request as
+/// it arrived.
 pub fn unchanged_plan(target: &TargetUrl) -> RequestPlan {
     RequestPlan {
         url: target.url().clone(),
@@ -116,12 +116,12 @@ pub struct Forwarder {
     script: Option<CheckedScript>,
     /// Whether requests get the [`SAMPLE_HEADER`], which matters if the target is a relay.
     pub sends_samples: bool,
-    /// Set if replays may get a renewed signature.
+    /// Renews the signatures of replays. `None` if they keep the provider's signature.
     pub renewal: Option<Renewal>,
 }
 
 impl Forwarder {
-    /// Creates a forwarder. The plan's URL must be that of the client's target.
+    /// Creates a forwarder. `plan.url` must be the URL to which `client` sends.
     pub fn new(client: TargetClient, plan: RequestPlan, script: Option<CheckedScript>) -> Self {
         Self {
             client,
@@ -137,7 +137,7 @@ impl Forwarder {
         self.plan.signing.is_some()
     }
 
-    /// Whether a replay of this event gets a renewed signature once the provider's is stale.
+    /// Whether a replay of this event gets a renewed signature once the original one is stale.
     pub async fn can_renew(&mut self, message: &Message, body: &Bytes) -> bool {
         match &mut self.renewal {
             Some(renewal) => renewal.is_possible(message, body).await,

@@ -17,10 +17,10 @@ use percent_encoding::percent_decode_str;
 use std::cmp::Reverse;
 use std::sync::{Arc, LazyLock};
 
-/// The shortest value to mask. Masking shorter ones would damage ordinary words.
+/// The minimum length of a value to mask. Masking shorter ones would damage ordinary words.
 const MIN_SECRET_BYTES: usize = 6;
-/// How deeply a body may be nested, because it is searched recursively. `serde_json` has the same
-/// limit.
+/// The maximum nesting depth of a body, which is limited because the search is recursive.
+/// `serde_json` has the same limit.
 const MAX_DEPTH: usize = 128;
 /// The limit for the total size of a body's credentials, because masking each credential takes a
 /// pass over the response.
@@ -103,7 +103,7 @@ fn body_credentials(format: &BodyFormat, body: &Bytes) -> Option<Vec<String>> {
         return Some(Vec::new());
     }
 
-    // A handler may read a form that its sender has not declared as one.
+    // A handler may read a body as a form even if its `Content-Type` says otherwise.
     let form = BodyFormat::from_headers(&[(
         b"content-type".to_vec(),
         b"application/x-www-form-urlencoded".to_vec(),
@@ -216,7 +216,7 @@ fn parts(value: &str) -> Vec<String> {
         Vec::new()
     };
     let login = String::from_utf8_lossy(&login_bytes);
-    // Some providers send their key as the user's name.
+    // Some providers send their API key as the user name.
     let (user, password) = login.split_once(':').unwrap_or_default();
 
     let key = value.strip_prefix("whsec_").unwrap_or_default();

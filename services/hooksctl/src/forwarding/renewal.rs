@@ -65,7 +65,7 @@ pub struct Renewal {
     /// The service from which the events come.
     endpoint: Endpoint,
     source: String,
-    /// When the database was last asked for the source's secrets, and its answer.
+    /// When the source's secrets were last looked up in the database, and the result.
     last_lookup: Option<(Instant, Option<Secret>)>,
 }
 

@@ -17,7 +17,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashSet;
 use time::OffsetDateTime;
 
-/// The width of the longest usual duration.
+/// The width of the column that shows how long an attempt took.
 const DURATION_WIDTH: usize = "999 ms".len();
 
 /// The lines that were printed about an event's error.
@@ -39,7 +39,7 @@ pub struct AttemptPrinter {
     last_error: RefCell<Option<EventError>>,
     /// The advice that was given last. It is not repeated for every event.
     last_advice: Cell<&'static str>,
-    /// The masked headers that were reported, in lower case.
+    /// The masked headers that the user has already been warned about, in lower case.
     masked: RefCell<HashSet<String>>,
     has_warned_of_expiry: Cell<bool>,
 }
@@ -252,7 +252,7 @@ impl AttemptPrinter {
         self.screen.note(&line);
     }
 
-    /// The time of a line. A log file gets the date, too.
+    /// Formats the current time for a line. Unless the output is a terminal, it includes the date.
     fn time(&self) -> String {
         let now = OffsetDateTime::now_utc();
         if self.is_terminal {
@@ -295,7 +295,7 @@ fn status_and_duration(attempt: &Attempt) -> String {
     }
 }
 
-/// The remarks after the event type in a line: how the event was sent, and what became of it.
+/// Returns the remarks that follow the event type: how the event was sent, and what became of it.
 fn remarks(attempt: &Attempt, next: NextStep) -> Vec<String> {
     let mut remarks = Vec::new();
     if attempt.is_sent_again {

@@ -13,9 +13,9 @@ pub enum AttemptResult {
     /// The target responded, but not with 2xx.
     Rejected(TargetResponse),
     NoResponse(TargetError),
-    /// The script has cancelled the event. Nothing was sent.
+    /// The `--transform` script has cancelled the event. Nothing was sent.
     Cancelled,
-    /// The script has failed, or the path is unsafe. Nothing was sent.
+    /// That script has failed, or the event's path is unsafe. Nothing was sent.
     Unsendable(String),
 }
 

@@ -22,7 +22,7 @@ const LATER_5XX_PAUSE: Duration = Duration::from_secs(5);
 pub enum NextStep {
     /// The event is delivered.
     Done,
-    /// The script has cancelled the event: continue with the next one.
+    /// The `--transform` script has cancelled the event: continue with the next one.
     Cancelled,
     /// The target is down: send the event as soon as it is up.
     Wait,
@@ -47,9 +47,10 @@ impl NextStep {
     }
 }
 
-/// How often to send an event that gets a 5xx. `--max-attempts 0` retries forever.
+/// Decides how often to send an event that gets a 5xx, or whose connection is closed.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RetryRule {
+    /// The value of `--max-attempts`, which replaces the default limits. 0 retries forever.
     pub max_attempts: Option<u32>,
 }
 

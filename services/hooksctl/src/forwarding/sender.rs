@@ -11,7 +11,7 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub enum SendOutcome {
     Delivered,
-    /// The script has cancelled the event.
+    /// The `--transform` script has cancelled the event.
     Cancelled,
     /// This event has failed, but the next one may succeed.
     NotAccepted,

@@ -10,8 +10,8 @@ use hooks_verify::{
 };
 use time::OffsetDateTime;
 
-/// The headers that identify PayPal and Amazon SNS, which sign with a certificate. They are needed
-/// because these providers' schemes list no headers by which to find the preset.
+/// The headers that identify PayPal and Amazon SNS, which sign with a certificate. They are listed
+/// here because the schemes of these providers name no headers that would identify their presets.
 const CERTIFICATE_HEADERS: [&str; 2] = ["paypal-cert-url", "x-amz-sns-message-type"];
 
 /// The option for [`SignWith::Auto`], with a space before it.
@@ -20,6 +20,7 @@ pub(super) const SIGN_WITH_AUTO: &str = " --sign-with auto";
 /// The options of the suggested `replay` commands.
 #[derive(Debug, Default)]
 pub struct ReplayOptions {
+    /// The options as they are typed after the events.
     pub text: String,
     /// The `--sign-with` to add if an event needs a fresh signature. `None` if `text` has that
     /// option already, or must not get it.
@@ -51,7 +52,7 @@ pub enum FreshSignature {
     Preset(&'static str),
     /// The user must choose the preset.
     UnknownPreset,
-    /// Only the provider has the key.
+    /// Only the provider has the signing key.
     Impossible,
 }
 
@@ -88,7 +89,8 @@ impl FreshSignature {
         }
     }
 
-    /// Finds the preset after a failed attempt. `None` if `--sign-with` is unlikely to help.
+    /// Decides how to sign the event again after a failed attempt. `None` if `--sign-with` is
+    /// unlikely to help.
     pub fn for_failed_attempt(attempt: &Attempt, message: &Message) -> Option<Self> {
         let is_rejected = matches!(attempt.status(), Some(400 | 401 | 403));
         if is_rejected

@@ -27,7 +27,8 @@ pub fn backlog_count(lag: &Lag) -> String {
     }
 }
 
-/// Describes a blocked key: `demo/2 blocks 3 events with the key “cus_1”, failing since …`.
+/// Describes a blocked ordering key:
+/// `demo/2 blocks 3 events with the key “cus_1”, failing since …`.
 pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> String {
     if subscription.settings.debounce.is_some() {
         return describe_failing_key(subscription, key);
@@ -52,8 +53,9 @@ pub fn describe_blocked_key(subscription: &Subscription, key: &BlockedKey) -> St
     )
 }
 
-/// Describes a blocked key of a subscription with `debounce`. The wording differs, because the
-/// key's delivery may have replaced a failing one, so it may have no attempts and block nothing.
+/// Describes a blocked ordering key of a subscription with `debounce`. The wording differs, because
+/// the key's delivery may have replaced a failing one, so it may have no attempts and block
+/// nothing.
 fn describe_failing_key(subscription: &Subscription, key: &BlockedKey) -> String {
     let event = format!("{}/{}", printable(&subscription.source), key.sequence);
     let since = time(key.failing_since);
@@ -118,8 +120,8 @@ pub fn try_filter(subscription: &Subscription) -> Hint {
     )
 }
 
-/// Most development servers listen on localhost by default, where a container on Linux cannot reach
-/// them.
+/// Advice for a refused connection from Compose. Most development servers listen only on localhost,
+/// where a container on Linux cannot reach them.
 const LISTEN_FOR_CONTAINERS: &str =
     " On Linux, the receiver must listen on 0.0.0.0, not only on localhost.";
 
@@ -137,7 +139,7 @@ pub fn delivery_name(delivery: &Delivery) -> String {
     )
 }
 
-/// Whether workers leave the deliveries of a subscription in this state alone.
+/// Whether a subscription in this state sends nothing.
 pub fn is_stopped(state: SubscriptionState) -> bool {
     match state {
         SubscriptionState::Active => false,
@@ -191,7 +193,7 @@ pub fn event_state(paint: Paint, source: &str, summary: &DeliverySummary) -> Str
     }
 }
 
-/// Shortens a problem for a row of a list. `deliveries show` has all of it.
+/// Shortens a delivery's error for a row of a list. `deliveries show` prints the whole error.
 pub fn brief(problem: &str, kind: Option<ErrorKind>) -> String {
     const MAX_CHARACTERS: usize = 60;
     if kind == Some(ErrorKind::Tls) {
@@ -201,8 +203,8 @@ pub fn brief(problem: &str, kind: Option<ErrorKind>) -> String {
     }
 }
 
-/// The headline of an attempt's error response, if its text was recorded. The caller must still
-/// make it safe for a terminal.
+/// The one-line summary of an attempt's error response, if that was recorded. The caller must still
+/// make the text safe for a terminal.
 pub fn error_headline(attempt: &Attempt) -> Option<String> {
     if !attempt.status.is_some_and(is_error) {
         return None;
@@ -264,8 +266,8 @@ impl<'a> From<&'a SubscriptionTest> for RequestResult<'a> {
 }
 
 impl RequestResult<'_> {
-    /// Returns the status, unless the error says more. For a redirect it does, because it names the
-    /// redirect's target.
+    /// Returns the status, except for a redirect with an error, because that error says more: it
+    /// names the redirect's target.
     fn plain_status(&self) -> Option<i32> {
         match self.status {
             Some(300..400) if self.error.is_some() => None,

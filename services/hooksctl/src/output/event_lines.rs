@@ -16,13 +16,12 @@ use std::borrow::Cow;
 
 /// The room for an event's number, after the name of its source.
 const NUMBER_WIDTH: usize = "/999999".len();
-/// Narrower terminals show no body sizes. In wider terminals, right-aligned text ends at this
-/// column.
+/// The column at which right-aligned text ends. Terminals narrower than this show no body sizes.
 const FULL_WIDTH: usize = 100;
-/// If a text's column is narrower than this, the text's further lines start below the event
+/// The minimum width of the last column. With less room, wrapped lines start below the event's name
 /// instead.
 const MIN_TEXT_WIDTH: usize = 24;
-/// How many lines an error gets, unless its headline alone needs more.
+/// The maximum number of lines for an error, unless its first line alone wraps to more.
 const MAX_ERROR_LINES: usize = 4;
 
 /// Formats the lines of one stream. The texts that it gets must be safe for a terminal.
@@ -120,7 +119,8 @@ impl EventLines {
         Some(self.paint.paint(Colour::Faint, &size(bytes)))
     }
 
-    /// A line with a second text at its right edge, or `None` if there is no room for both.
+    /// Formats a line with `left` at its start and `right` at its right edge, or `None` if there is
+    /// no room for both.
     pub fn spread(&self, left: &str, right: &str) -> Option<String> {
         let left = self.displayable(left);
         let needed = measure_text_width(&left) + GAP.len() + measure_text_width(right);
@@ -133,7 +133,7 @@ impl EventLines {
         Some(format!("{left}{GAP}{:padding$}{right}", ""))
     }
 
-    /// Quotes an error below its event: the whole headline, and the further lines that fit.
+    /// Quotes an error below its event: its whole first line, and the further lines that fit.
     pub fn error(&self, error: &[String]) -> String {
         let bar = if self.unicode { "│" } else { "|" };
         let margin = format!("{}{} ", self.indent(), self.paint.paint(Colour::Faint, bar));
@@ -149,12 +149,13 @@ impl EventLines {
         lines.join("\n")
     }
 
-    /// Prose below an event.
+    /// Indents and wraps prose that goes below an event's line.
     pub fn below(&self, text: &str) -> String {
         hanging(&self.indent(), text, (self.width)())
     }
 
-    /// A command below an event. It stays whole for copying, and moves left if it would not fit.
+    /// Indents a command that goes below an event's line. It stays whole for copying, and moves
+    /// left if it would not fit.
     ///
     /// The caller chooses `paint`, because a command may go to standard error.
     pub fn command(&self, paint: Paint, command: &str) -> String {
@@ -176,7 +177,7 @@ impl EventLines {
     }
 }
 
-/// Breaks a text between words, and inside those that are longer than a line.
+/// Breaks a text between words, and inside any word that is longer than a line.
 fn wrap(text: &str, first_margin: &str, margin: &str, width: usize) -> Vec<String> {
     let options = between_words(width)
         .break_words(true)

@@ -36,7 +36,7 @@ pub fn time(at: Timestamp) -> String {
     }
 }
 
-/// Warns that something was created for sources that the inspector's configuration does not
+/// Warns that a new token or invite names sources that the inspector's configuration does not
 /// contain.
 pub fn warn_of_unknown_sources(sources: &[String]) {
     if !sources.is_empty() {

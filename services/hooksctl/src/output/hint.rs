@@ -20,7 +20,7 @@ macro_rules! hooksctl {
 }
 pub(crate) use hooksctl;
 
-/// How the user has started `dev`. Other commands leave it unset.
+/// How the user has started `dev`. It stays unset in all other commands.
 static DEV_LAUNCHER: OnceLock<DevLauncher> = OnceLock::new();
 
 /// The program with which the user has started `dev`.
@@ -31,8 +31,8 @@ pub enum DevLauncher {
 }
 
 impl DevLauncher {
-    /// Makes all later hints start the program as this user did, who may not have hooksctl on the
-    /// PATH yet.
+    /// Makes all later hints start the program in the same way as the user did, because hooksctl
+    /// may not be on the PATH yet.
     pub fn use_in_hints(self) {
         DEV_LAUNCHER.get_or_init(|| self);
     }
@@ -72,12 +72,13 @@ pub struct Hint {
 }
 
 impl Hint {
-    /// A command for the relay in use. Prefer the macro: a test checks that its commands parse.
+    /// Creates a command for the relay in use. Prefer the macro `hooksctl!`, because a test checks
+    /// that the commands in that macro parse.
     pub fn new(arguments: &str) -> Self {
         Self::with_program_name(profile::for_hints(), arguments)
     }
 
-    /// A line that is the same in every context.
+    /// Creates a hint that is printed exactly as given, without a program name or a profile.
     pub fn verbatim(line: impl Into<String>) -> Self {
         Self {
             line: line.into(),

@@ -57,7 +57,7 @@ pub fn cut_line(text: &str) -> anyhow::Result<()> {
     line(&cut(text))
 }
 
-/// Prints prose as data. On a terminal, long lines break between words.
+/// Prints prose to standard output. On a terminal, long lines break between words.
 pub fn prose(text: &str) -> anyhow::Result<()> {
     labelled("", text)
 }
@@ -123,8 +123,8 @@ pub fn warn_of_redirection() {
     }
 }
 
-/// Prints text that is not data. On a terminal, long lines break between words. A closed standard
-/// error must not stop the command.
+/// Prints a message to standard error. On a terminal, long lines break between words. Write errors
+/// are ignored, because a closed standard error must not stop the command.
 pub fn note(text: &str) {
     let mut stderr = std::io::stderr();
     let mut text = displayable(text);
@@ -139,7 +139,7 @@ pub fn note(text: &str) {
     let _ = writeln!(stderr, "{text}");
 }
 
-/// Prints that something succeeded, as text that is not data.
+/// Prints a success message with a check mark to standard error.
 pub fn done(text: &str) {
     let mark = Mark::Good.painted(Paint::stderr(), is_unicode());
     note(&format!("{mark} {text}"));

@@ -28,7 +28,8 @@ pub struct ProblemsBySubject {
 pub struct WithProblems<'a, T> {
     #[serde(flatten)]
     pub subject: &'a T,
-    /// The most urgent comes first. `None` if they are unknown, which must not look healthy.
+    /// The problems, most urgent first. `None` if they could not be read, which must not look like
+    /// an empty list.
     pub problems: Option<&'a [Problem]>,
 }
 
@@ -89,7 +90,7 @@ impl ProblemsBySubject {
     }
 }
 
-/// Says in one line that the list could not be read, and why.
+/// Says in one line that the list of problems could not be read, and why.
 pub fn describe_missing_list(error: &anyhow::Error) -> String {
     format!("cannot check for problems: {}", first_line(error))
 }
@@ -203,7 +204,7 @@ impl Adviser {
         Ok(())
     }
 
-    /// Returns the sentences of `text` that are new, which the caller must print.
+    /// Returns the sentences of `text` that have not been printed yet. The caller must print them.
     pub fn without_repeats(&mut self, mut text: &str) -> String {
         let mut sentences = Vec::new();
         while !text.is_empty() {

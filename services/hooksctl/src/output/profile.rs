@@ -1,5 +1,5 @@
-//! Tells the user which profile is in use before a command changes something, and adds that profile
-//! to suggested commands.
+//! Tells the user which *profile* (a saved relay and token) is in use before a command changes
+//! something, and adds that profile to suggested commands.
 
 use super::{note, printable};
 use std::sync::{Once, OnceLock};
@@ -27,7 +27,7 @@ pub fn remember(name: &str, address: &str) {
     ANNOUNCEMENT.get_or_init(|| printable(&format!("Profile: {name} ({address})")));
 }
 
-/// Prints the profile once, if the command uses one.
+/// Prints the profile's name and address once, if the command uses a profile.
 pub fn announce() {
     static ANNOUNCED: Once = Once::new();
     if let Some(text) = ANNOUNCEMENT.get() {

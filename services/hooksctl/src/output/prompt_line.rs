@@ -8,7 +8,8 @@ use crate::platform::terminal::is_in_background;
 use console::{Term, truncate_str};
 use parking_lot::Mutex;
 
-/// Room for a space, a key and the cursor. A line that wraps could not be erased.
+/// The columns kept free for a space, a typed character and the cursor, because a line that wraps
+/// could not be erased.
 const INPUT_COLUMNS: usize = 3;
 
 /// A status line in the terminal's last line. It is not drawn while hooksctl runs in the

@@ -16,7 +16,7 @@ pub fn may_be_admin() -> bool {
     matches!(known(), None | Some(Role::Admin))
 }
 
-/// The user's role. None until the inspector has responded.
+/// Returns the user's role, or `None` if the inspector has not responded yet.
 pub fn known() -> Option<Role> {
     ROLE.get().copied()
 }

@@ -13,7 +13,7 @@ const SPINNER_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 pub struct Screen {
     bar: ProgressBar,
-    /// Takes the place of `bar` in a command that reads input.
+    /// The status line that replaces `bar` in a command that reads input.
     prompt: Option<PromptLine>,
     /// The colours for standard error.
     pub stderr_paint: Paint,
@@ -86,7 +86,7 @@ impl Screen {
         self.suspend(|| cut_line(text))
     }
 
-    /// Prints one line that is not data.
+    /// Prints a message to standard error.
     pub fn note(&self, text: &str) {
         self.suspend(|| note(text));
     }

@@ -13,7 +13,7 @@ pub fn stdout_is_terminal() -> bool {
     !IN_UNIT_TEST && std::io::stdout().is_terminal()
 }
 
-/// The same for standard error.
+/// True if standard error is a terminal.
 pub fn stderr_is_terminal() -> bool {
     !IN_UNIT_TEST && std::io::stderr().is_terminal()
 }

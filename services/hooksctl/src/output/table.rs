@@ -54,7 +54,7 @@ impl Column {
         }
     }
 
-    /// Sets the width that the column always has.
+    /// Sets the column's minimum width.
     pub const fn at_least(self, min_width: usize) -> Self {
         Self { min_width, ..self }
     }

@@ -1,4 +1,5 @@
-//! What differs between Unix and Windows (ADR 56). Both folders offer the same items.
+//! What differs between Unix and Windows (ADR 56). The modules `unix` and `windows` offer the same
+//! items.
 
 #[cfg(unix)]
 mod unix;

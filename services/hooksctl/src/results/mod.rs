@@ -17,7 +17,8 @@ use hooks_push_api::DueReason;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most subscriptions to print advice for. More would push the results off the screen.
+/// The maximum number of subscriptions to print advice for. More would push the results off the
+/// screen.
 const MAX_ADVISED: usize = 5;
 
 /// The results of the deliveries that a retry or a replay has queued.
@@ -27,7 +28,8 @@ pub struct FirstAttemptResults {
     queued: i64,
     /// How many of the queued deliveries have their results in `batches`.
     checked: i64,
-    /// The latest known results of each batch.
+    /// The latest known results of each *batch*, the events that one request has queued for one
+    /// subscription.
     batches: Vec<BatchResults>,
     /// For each subscription, the latest batch in which an attempt has failed.
     failed: BTreeMap<SubscriptionId, ReplayedEvents>,
@@ -40,7 +42,8 @@ impl FirstAttemptResults {
     }
 
     /// Waits for the first attempts of these batches, and returns whether most deliveries of any
-    /// batch have failed. After such a batch, it doesn't wait for that subscription's other ones.
+    /// batch have failed. After such a batch, this doesn't wait for further batches of the same
+    /// subscription.
     ///
     /// If the wait fails or is interrupted, `self` keeps the results that were last read.
     pub async fn wait_for_attempts(
@@ -130,7 +133,7 @@ impl FirstAttemptResults {
         }
     }
 
-    /// Fails silently if a first attempt has failed.
+    /// Returns the command's result: a failure without a message if any first attempt has failed.
     pub fn exit(&self) -> Result<()> {
         if self.counts().has_failure() {
             return Err(CommandError::silent(Exit::Failure).into());

@@ -16,7 +16,8 @@ const NOTICE_INTERVAL: Duration = Duration::from_secs(60);
 /// probes can take to notice that a receiver is back.
 const STALL_LIMIT: Duration = Duration::from_secs(15 * 60);
 
-/// Paces the polling while a subscription attempts a batch, or until it has room for the next one.
+/// Paces the polling while a subscription works through a batch of queued deliveries, or until it
+/// has room for the next batch.
 pub struct SubscriptionWait {
     began_at: Instant,
     /// How long after `began_at` the wait is reported next.

@@ -13,9 +13,10 @@ const MIN_COMMIT_DEADLINE: Duration = Duration::from_millis(100);
 const DEFAULT_HOLD_FOR: Duration = Duration::from_secs(3600);
 const MIN_HOLD_FOR: Duration = Duration::from_secs(1);
 
-/// The fewest connections that work: one each for a writer, NOTIFY, recovery and a shared pool.
+/// The minimum number of connections: one each for a writer, NOTIFY, recovery and a shared pool.
 const MIN_CONNECTIONS: u64 = 4;
-/// The default connections besides the writers: two for NOTIFY and recovery, and seven in pools.
+/// The default number of connections besides those of the writers: two for NOTIFY and recovery, and
+/// seven in pools.
 const CONNECTIONS_BESIDES_WRITERS: usize = 9;
 
 /// How to raise [`IngestSettings::max_body_size`].
@@ -27,7 +28,7 @@ pub const MAX_BODY_SIZE_ADVICE: &str = "Provide more memory, and raise `HOOKS_MA
 pub struct IngestSettings {
     /// The number of writers, each of which stores events on its own database connection. 1 to 64.
     pub writers: usize,
-    /// The most database connections that one process opens.
+    /// The maximum number of database connections that one process opens.
     pub max_connections: u32,
     /// The memory for all request bodies together, in bytes. At least 1 MiB.
     pub byte_budget: u64,

@@ -7,7 +7,7 @@ use hooks_verify::Header;
 /// The prefix in the name of every cookie that the inspector sets.
 pub const PREFIX: &str = "hooks_";
 
-/// What may precede [`PREFIX`]. Browsers restrict cookies with these prefixes.
+/// What may precede [`PREFIX`]: nothing, or a prefix that makes browsers restrict the cookie.
 const BROWSER_PREFIXES: [&str; 3] = ["", "__Host-", "__Secure-"];
 
 /// Whether a cookie is the inspector's. Takes its name, or any text that begins with the name.

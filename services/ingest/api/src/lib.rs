@@ -11,5 +11,5 @@ use std::time::Duration;
 
 /// How long a source accepts a handshake that sets its secret, counted from when the source was
 /// added or an operator allowed the handshake. This is just long enough to start the handshake at
-/// the provider, because whoever sends the first one controls the source.
+/// the provider, because whoever sends the first handshake controls the source.
 pub const HANDSHAKE_WINDOW: Duration = Duration::from_secs(600);

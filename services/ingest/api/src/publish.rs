@@ -1,5 +1,5 @@
-//! `POST /publish/{source}` of ingest. The request has one or more events, and the response one
-//! line for each.
+//! The types for ingest's `POST /publish/{source}`. A request has one or more events, and the
+//! response has one line for each event.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -15,7 +15,7 @@ pub struct PublishRequest<'a> {
     /// The payload. It is stored as it is written.
     #[serde(borrow)]
     pub data: &'a RawValue,
-    /// Two events with the same key, type and data are duplicates.
+    /// The idempotency key. Two events with the same key, type and data are duplicates.
     pub key: Option<String>,
     /// Headers for receivers. Ingest rejects a value that is not a string, and names its header.
     #[serde(default)]
@@ -29,7 +29,7 @@ pub struct PublishResponse {
     pub id: String,
     /// The event's position in its source.
     pub sequence: i64,
-    /// The event was already stored. Omitted if false.
+    /// Whether the event was already stored. The JSON omits this if it is false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub duplicate: bool,
 }

@@ -4,10 +4,10 @@ use hooks_core::db::{self, ConnectionOptions, DatabaseTarget, Pool};
 use hooks_ingest_api::config::IngestSettings;
 use std::time::Duration;
 
-/// The connections outside writers and pools: one for NOTIFY, and one for recovery. The latter is
-/// always reserved, because a reload can switch recovery on.
+/// The number of connections outside writers and pools: one for NOTIFY, and one for recovery.
+/// Recovery's connection is always reserved, because a reload can switch recovery on.
 const FIXED_CONNECTIONS: u32 = 2;
-/// The connections that the four pools need together if they are separate.
+/// The number of connections that the four pools need together if they are separate.
 const SEPARATE_POOL_CONNECTIONS: u32 = 7;
 /// How long a task waits for a free connection of a pool.
 const CONNECTION_WAIT: Duration = Duration::from_secs(3);

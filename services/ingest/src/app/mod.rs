@@ -96,7 +96,7 @@ impl WriterTask {
         (writers, task)
     }
 
-    /// Waits until the writers have emptied their queue, or abandons it when the time is over.
+    /// Waits until the writers have emptied their queue, or abandons the queue at the deadline.
     ///
     /// All clones of [`WriterPool`] must be dropped first.
     async fn stop(mut self, stopping_since: Instant) {
@@ -123,7 +123,7 @@ pub async fn start(config: IngestConfig, addresses: &Addresses) -> Result<Runnin
 }
 
 /// Opens the ports and starts all tasks. If the database is down, the service keeps trying to
-/// connect. Until then it responds with 503 and `/readyz` gives the reason.
+/// connect. Meanwhile it responds with 503, and `/readyz` gives the reason.
 ///
 /// # Errors
 /// The configuration is invalid, or a port cannot be opened. An unreachable database is not an
@@ -159,8 +159,8 @@ pub async fn build(
         target: target.clone(),
         writers: connections.writers,
         deadline: config.ingest.commit_deadline,
-        // The other half is for requests, so that webhooks of other sources can still arrive and be
-        // verified.
+        // The other half of the budget is for requests, so that webhooks of other sources can still
+        // arrive and be verified.
         max_held_bytes: (config.ingest.byte_budget / 2) as usize,
         sources: sources.clone(),
         notifier: notifier.clone(),
@@ -238,7 +238,8 @@ pub async fn build(
     })
 }
 
-/// How long after its arrival a webhook may be held: `hold_for` counts from its 503.
+/// How long after its arrival a webhook may be held. This includes `commit_deadline`, because
+/// `hold_for` counts only from the 503.
 fn hold_limit(settings: &IngestSettings) -> Option<Duration> {
     Some(settings.hold_for?.saturating_add(settings.commit_deadline))
 }
@@ -251,9 +252,9 @@ fn duplicates_level() -> Level {
     }
 }
 
-/// Applies each change of the sources. The new revision is reported only once the sources' heads
-/// exist, because `subscriptions add` needs them. The returned `Notify` fires when the managed
-/// sources are loaded.
+/// Applies each change of the sources. The process reports the new revision of the sources only
+/// once their heads exist, because `subscriptions add` needs the heads. The returned `Notify` fires
+/// when the managed sources are loaded.
 fn follow_sources(
     runtime: &mut ServiceRuntime,
     live: &LiveSources,
@@ -378,7 +379,7 @@ impl service::RunningService for Running {
         self.runtime.readiness.stop();
         self.probes.close().await;
 
-        // Stop recovery and the server first, because the writers run until those have dropped
+        // Stop recovery and the server first, because the writers run until these two have dropped
         // their clones of `WriterPool`.
         self.stop_recovery.token().cancel();
         self.server.stop().await;

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-/// How long a webhook may take to follow its probe. It needs one round trip from the proxy.
+/// The maximum time between a probe and its webhook. The proxy needs one round trip for that.
 const FOLLOW_TIME: Duration = Duration::from_millis(500);
 
 /// Tracks whether probes still pass, and when the last one did.

@@ -1,5 +1,5 @@
-//! Readiness checks: every source needs its row and its head, and the log needs partitions for
-//! today and tomorrow. Both are created here if they are missing.
+//! Readiness checks: every source needs its row and its head, and the event log needs partitions
+//! for today and tomorrow. Whatever is missing is created here.
 
 use crate::sources::rows::SourceRows;
 use crate::store::partitions;

@@ -11,18 +11,18 @@ use tokio::time::{Instant, timeout_at};
 /// Time allowed for a body, plus one second for every [`BYTES_PER_SECOND`] received.
 const GRACE: Duration = Duration::from_secs(10);
 const BYTES_PER_SECOND: u64 = 64 * 1024;
-/// Larger bodies are kept in memory mapped from the kernel. The heap is faster, but a growing
-/// buffer is copied there, and the allocator keeps the freed memory, so uploads would use twice the
-/// budget.
+/// The maximum size of a body on the heap. Larger bodies get memory mapped from the kernel. The
+/// heap is faster, but a growing buffer is copied there, and the allocator keeps the freed memory,
+/// so uploads would use twice the budget.
 const MAX_HEAP_BYTES: usize = 128 << 10;
 
 /// Why a body could not be read.
 #[derive(Debug, PartialEq, Eq)]
 pub enum BodyError {
-    /// Larger than the source's limit, in bytes.
+    /// The body is larger than the source's `limit`, which is in bytes.
     TooLarge { limit: u64 },
     /// The request was dropped, because other requests needed the memory.
-    Cut,
+    Displaced,
     /// The framing is invalid, or the sender closed the connection.
     Broken(String),
     /// The body arrived more slowly than the minimum rate.
@@ -31,7 +31,7 @@ pub enum BodyError {
 
 impl From<OutOfMemory> for BodyError {
     fn from(_: OutOfMemory) -> Self {
-        Self::Cut
+        Self::Displaced
     }
 }
 
@@ -48,7 +48,7 @@ pub async fn read(
 
     let began = Instant::now();
     let mut body = BodyBuffer::Heap(Vec::new());
-    // A smaller limit also makes the buffer smaller.
+    // `Content-Length` becomes the limit, so that the buffer is no larger than needed.
     let limit = declared_length.unwrap_or(limit);
 
     loop {

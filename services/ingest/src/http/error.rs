@@ -10,7 +10,7 @@ use hooks_ingest_api::config::MAX_BODY_SIZE_ADVICE;
 use hooks_verify::Reason;
 use std::sync::Arc;
 
-/// How many characters of an invalid event's error the list of rejected requests shows.
+/// The maximum length of an invalid event's error in the list of rejected requests.
 const MAX_ERROR_CHARACTERS: usize = 300;
 /// `Retry-After` for problems that usually end by themselves, in seconds.
 const SHORT_RETRY_SECONDS: &str = "5";
@@ -50,7 +50,7 @@ pub enum IngestError {
         status: u16,
         detail: String,
         www_authenticate: Vec<&'static str>,
-        /// Replaces the reason in the response.
+        /// The scheme's own response body, which is sent instead of the reason.
         body: Option<String>,
     },
     #[error("the time for a first handshake is over")]
@@ -277,7 +277,7 @@ impl From<BodyError> for IngestError {
     fn from(error: BodyError) -> Self {
         match error {
             BodyError::TooLarge { limit } => IngestError::TooLarge { limit },
-            BodyError::Cut => IngestError::NoCapacity,
+            BodyError::Displaced => IngestError::NoCapacity,
             BodyError::TooSlow => IngestError::TooSlow,
             BodyError::Broken(reason) => {
                 log::debug!("cannot read a request body: {reason}");

@@ -1,12 +1,12 @@
-//! Sends requests to providers, to fetch their keys and confirm subscriptions. The host is not
-//! checked here, because the verifier has either checked it or taken it from `hooks.yaml`.
+//! Sends requests to providers, to fetch their public keys and to confirm handshakes. The host is
+//! not checked here, because the verifier has either checked it or taken it from `hooks.yaml`.
 
 use hooks_core::net::https;
 use hooks_core::service::StartError;
 use hooks_verify::{Fetch, FetchError, FetchFuture, FetchRequest};
 use std::time::Duration;
 
-/// The limit for a response, which is larger than any certificate, key or key set.
+/// The maximum size of a response. It is larger than any certificate, key or key set.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 /// The time limit for a whole request.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -26,7 +26,7 @@ pub struct CapturedHead {
 
 /// Returns the raw head if it is equivalent to `parsed`, and `parsed` otherwise.
 ///
-/// The log therefore never contains a head that was not verified.
+/// The event log therefore never contains a head that was not verified.
 pub fn capture(raw: Option<&[u8]>, parsed: &ParsedHead<'_>) -> CapturedHead {
     if let Some(raw) = raw
         && let Some(head) = exact_head(raw, parsed)

@@ -13,7 +13,8 @@ use hooks_core::server::{HeadError, MAX_HEADERS};
 use hooks_core::telemetry::logging::target;
 use hooks_verify::OwnedRequest;
 
-/// How much of a head is searched for the source: enough for a method, a host and a source's name.
+/// How many bytes of a head are searched for the source: enough for a method, a host and a source's
+/// name.
 const MAX_LINE_BYTES: usize = 512;
 /// The length of the longest registered HTTP method.
 const MAX_METHOD_BYTES: usize = 17;
@@ -29,7 +30,8 @@ impl Ingest {
             return;
         };
 
-        // Scanners send malformed requests too. Count those as strays, so that they cause no alert.
+        // Scanners send malformed requests too. If the source doesn't accept the method, count the
+        // request as a stray (not the provider's), so that it causes no alert.
         let sender = if source.methods.iter().any(|method| method == line.method) {
             source.provider_headers.sender(&header_names(head), None)
         } else {

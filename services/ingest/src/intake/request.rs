@@ -8,7 +8,7 @@ use hooks_ingest_api::cookies;
 use hooks_verify::{Header, OwnedRequest, Request};
 use std::net::IpAddr;
 
-/// The request as actix parsed it. Owned, so that another thread can verify it.
+/// The request as actix parsed it. It owns its data, so that another thread can verify it.
 pub struct IncomingRequest {
     pub method: String,
     pub target: String,
@@ -40,7 +40,7 @@ impl IncomingRequest {
         }
     }
 
-    /// Copies the request for the record of rejected requests, with at most `MAX_EXAMINED_BYTES` of
+    /// Copies the request for the list of rejected requests, with at most `MAX_EXAMINED_BYTES` of
     /// the body.
     pub fn copy(&self, raw_head: Option<&[u8]>) -> RequestCopy {
         let request = OwnedRequest {

@@ -28,7 +28,7 @@ pub struct Ingest {
     pub sources: CurrentSources,
     pub writers: WriterPool,
     pub outages: Outages,
-    /// How long after its arrival a webhook may still be held. None if holding is off.
+    /// How long after its arrival a webhook may still be held. `None` if `hold_for` is off.
     pub hold_limit: Option<Duration>,
     pub budget: MemoryBudget,
     pub clock: Clock,

@@ -1,7 +1,7 @@
 //! Tracks whether this process can store events, and which webhooks an outage has lost (ADR 27).
 //!
-//! Only the results of the writers, the tasks that commit events, decide this. If another health
-//! check fails, it can merely ask a writer for a test write.
+//! Only the results of the writers decide whether there is an outage. If another health check
+//! fails, it can merely ask a writer for a test write.
 
 pub mod report;
 mod summary;
@@ -62,7 +62,7 @@ struct OutageState {
 struct WriterFailure {
     at: Instant,
     problem: StoreProblem,
-    /// The error of the database.
+    /// The database's error message.
     detail: String,
 }
 
@@ -72,7 +72,7 @@ pub struct OutageStatus {
     pub problem: StoreProblem,
     pub detail: String,
     pub lasted: Duration,
-    /// False if some sources still work.
+    /// Whether no events at all can be stored. False if some sources still work.
     pub is_total: bool,
 }
 
@@ -223,8 +223,8 @@ impl Outages {
         }
     }
 
-    /// Counts what became of an event whose sender has got a 503. `arrived_at` is None unless it is
-    /// a webhook.
+    /// Records what became of an event whose sender has got a 503. Only webhooks have an
+    /// `arrived_at`, and only they are counted.
     pub fn record_outcome(
         &self,
         source: &Arc<str>,
@@ -275,7 +275,7 @@ impl Outages {
         }
     }
 
-    /// Ends the outage, because the writers have ended.
+    /// Ends the outage unconditionally. Call this when the writers have stopped.
     pub fn end(&self) {
         self.close(&mut self.0.state.lock(), 0);
     }
@@ -311,7 +311,7 @@ impl Outages {
             .as_ref()
             .map(|outage| (self.0.clock.now() - outage.since).unsigned_abs());
 
-        // The longer of the two counts. If both are `None`, there is no outage.
+        // Use the longer of the two durations. If both are `None`, there is no outage.
         let lasted = failing_for.max(open_for)?;
         let is_total = failing_for.is_some();
 

@@ -47,8 +47,8 @@ impl OutageReporter {
         }))
     }
 
-    /// Runs until shutdown, and then until the last outage is reported. Each part has its own loop,
-    /// because two of them wait for a database that may not respond.
+    /// Runs until shutdown, and then until the last outage is reported. Each kind of report has its
+    /// own loop, because two of the loops wait for a database that may not respond.
     async fn run(&self, shutdown: &CancellationToken) {
         tokio::select! {
             () = self.update_health() => {}
@@ -177,7 +177,7 @@ impl OutageReporter {
         });
         self.pool.get().await?.run(query).await?;
 
-        self.notifier.sources([SYSTEM_SOURCE]);
+        self.notifier.notify([SYSTEM_SOURCE]);
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use time::OffsetDateTime;
 
-/// The most sources that the system event lists. The log names all.
+/// The maximum number of sources that the system event lists. Ingest's own log names them all.
 const MAX_LISTED_SOURCES: usize = 20;
 
 /// What became of a webhook after its sender had got a 503.
@@ -15,21 +15,21 @@ const MAX_LISTED_SOURCES: usize = 20;
 pub enum OutageOutcome {
     /// It was stored after all.
     Stored,
-    /// It was in the log already, for example because another process has stored the provider's
-    /// retry.
+    /// It was in the event log already, for example because another process has stored the
+    /// provider's retry.
     Duplicate,
     /// It was never held: `hold_for` is off, `webhook/holding.rs` has ruled it out, or it got its
     /// 503 before it could be verified.
     NotHeld,
     /// Its time limit for being held ran out.
     Expired,
-    /// Held webhooks had used their share of `byte_budget`.
+    /// It was dropped, because held webhooks had used up their share of `byte_budget`.
     NoCapacity,
     /// Its source was deleted, or no longer accepts its signature.
     Withdrawn,
     /// The database rejects it.
     NotStorable,
-    /// The process stopped.
+    /// The process stopped before it could store the webhook.
     Stopped,
 }
 
@@ -172,7 +172,7 @@ impl Outage {
         }
     }
 
-    /// The `data` of the event `ingest.recovered`.
+    /// Builds the `data` of the system event `ingest.recovered`.
     pub fn data(&self, instance: uuid::Uuid) -> Value {
         let mut lost: Vec<_> = self.lost.iter().collect();
         lost.sort_by_key(|(_, lost)| std::cmp::Reverse(lost.count));

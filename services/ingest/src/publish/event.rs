@@ -15,11 +15,11 @@ use std::net::IpAddr;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// Maximum bytes in an event's type or key.
+/// The maximum length of an event's type or idempotency key.
 const MAX_TEXT_BYTES: usize = 255;
-/// Maximum bytes in all headers that the application sets.
+/// The maximum total size of an event's headers.
 const MAX_HEADER_BYTES: usize = 16 * 1024;
-/// Headers that describe the body or the connection.
+/// Headers that an application may not set, because they describe the body or the connection.
 const RESERVED_HEADERS: [&str; 5] = [
     "content-type",
     "content-length",
@@ -33,7 +33,7 @@ const RESERVED_HEADERS: [&str; 5] = [
 pub struct PublishedEvent {
     pub event_id: String,
     pub event_type: String,
-    /// Two events with the same key, type and body are duplicates.
+    /// The idempotency key. Two events with the same key, type and body are duplicates.
     pub key: Option<String>,
     pub headers: Map<String, Value>,
     pub body: Bytes,

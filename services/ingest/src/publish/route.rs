@@ -60,7 +60,7 @@ impl Ingest {
         );
         let body = Abortable::new(reading, abort)
             .await
-            .unwrap_or(Err(BodyError::Cut))?;
+            .unwrap_or(Err(BodyError::Displaced))?;
         memory.protect().map_err(BodyError::from)?;
         server::trust(request);
 
@@ -222,7 +222,8 @@ impl Ingest {
             StoreOutcome::Duplicate { sequence } => {
                 self.side_tasks.duplicates.enqueue(&source.name, sequence);
 
-                // Retention may have just deleted the original. Then a retry stores the event.
+                // Retention may have just deleted the original. The sender then gets 503, and its
+                // retry stores the event.
                 let original_id = original_ids
                     .get(&sequence)
                     .ok_or(IngestError::Unavailable)?;

@@ -15,7 +15,7 @@ pub const MAX_REQUESTS: u32 = 1_000;
 /// The time limit of a run. It is less than the ten minutes for which GitHub accepts the token of
 /// an app.
 const MAX_TIME: Duration = Duration::from_secs(480);
-/// The limit for a response, which is enough for a page of a hundred large events.
+/// The maximum size of a response. It is enough for a page of a hundred large events.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// How long to wait when a provider limits requests but names no time.
 const DEFAULT_WAIT: Duration = Duration::from_secs(60);
@@ -68,10 +68,10 @@ pub struct ProviderApi {
 
 /// An event that the provider has sent, or tried to send.
 pub struct ProviderDelivery {
-    /// The provider's id, as stored in the log.
+    /// The provider's id for the event, which the event log stores as `provider_id`.
     pub id: String,
     pub at: OffsetDateTime,
-    /// The response that the provider got, if its API reports it.
+    /// The status of the response that the provider got, if its API reports that.
     pub status: Option<u16>,
     /// The version of Stripe's API in which the event was created.
     pub api_version: Option<String>,
@@ -82,7 +82,7 @@ pub struct ProviderDelivery {
 /// One page of the provider's list of deliveries, newest first.
 pub struct DeliveryPage {
     pub deliveries: Vec<ProviderDelivery>,
-    /// Where the next page begins.
+    /// The provider's cursor for the next page. `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -91,7 +91,7 @@ pub struct DeliveryPage {
 pub struct WebhookSettings {
     /// Whether the webhook is enabled. None if that is unknown.
     pub is_enabled: Option<bool>,
-    /// The only types that the provider sends. None if it sends all, or if that is unknown.
+    /// The only event types that the provider sends. None if it sends all, or if that is unknown.
     pub event_types: Option<Vec<String>>,
     /// The version of Stripe's API in which the webhook gets events. None means the account's
     /// default.

@@ -20,10 +20,10 @@ const TOKEN_BACKDATE_SECONDS: i64 = 60;
 /// How long an app's token is valid, in seconds. GitHub allows at most ten minutes.
 const TOKEN_LIFETIME_SECONDS: i64 = 540;
 
-/// The types that GitHub sends although a webhook's `events` does not list them.
+/// The event types that GitHub sends although a webhook's `events` does not list them.
 const UNLISTED_TYPES: &[&str] = &["ping"];
-/// Further such types for a GitHub App. An app receives some of them without subscribing, and the
-/// API leaves the others out of its `events`.
+/// Further unlisted event types, for a GitHub App. An app receives some of them without
+/// subscribing, and the API leaves the others out of its `events`.
 const UNLISTED_APP_TYPES: &[&str] = &[
     "check_run",
     "check_suite",
@@ -38,15 +38,20 @@ const UNLISTED_APP_TYPES: &[&str] = &[
 /// The settings of a webhook or of a GitHub App, as the API returns them.
 #[derive(Debug, Deserialize)]
 struct Hook {
-    /// None for an app.
+    /// Whether the webhook is enabled. An app has no such field.
     active: Option<bool>,
     events: Vec<String>,
 }
 
-/// Fetches the settings of the webhook whose path is `hook`, or those of the token's app.
+/// Fetches the settings of the webhook whose API path is `hook`. With `is_app`, fetches the
+/// settings of the GitHub App instead.
 ///
 /// Returns None if that fails, because recovery does not need them.
-pub async fn webhook(api: &mut ProviderApi, hook: &str, is_app: bool) -> Option<WebhookSettings> {
+pub async fn fetch_settings(
+    api: &mut ProviderApi,
+    hook: &str,
+    is_app: bool,
+) -> Option<WebhookSettings> {
     let path = if is_app { "app" } else { hook };
     let response = api.call(Method::GET, path, &[]).await.ok()?;
     let Hook { active, mut events } = serde_json::from_slice(&response.body).ok()?;
@@ -68,7 +73,7 @@ struct Delivery {
 }
 
 /// Fetches one page of deliveries, newest first. `hook` is the webhook's path in the API.
-pub async fn page(
+pub async fn fetch_page(
     api: &mut ProviderApi,
     hook: &str,
     cursor: Option<&str>,

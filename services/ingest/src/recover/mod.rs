@@ -1,6 +1,6 @@
 //! Recovers events that a provider could not deliver, because ingest, its database or the network
 //! was down. Ingest lists what the provider has sent, and compares that with the event log. It asks
-//! GitHub to send missing events again, and fetches Stripe's from the API.
+//! GitHub to send missing events again, and fetches missing events from Stripe's API.
 //!
 //! A *pass* goes through the provider's list once, back to where the previous pass began. A *run*
 //! works on one source's pass with a limited number of API requests, so a pass can take several
@@ -45,8 +45,8 @@ use uuid::Uuid;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait after the connection to the database has failed.
 const RECONNECT_DELAY: Duration = Duration::from_secs(5);
-/// How long to wait after the API could not be reached. The network may be down, so events may be
-/// missing.
+/// How long to wait after a provider's API could not be reached. This is short, because the network
+/// may be down, in which case events are missing.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 /// The maximum number of concurrent runs. Each keeps one page of deliveries in memory, and a
 /// thousand managed sources can be due together.
@@ -108,7 +108,7 @@ struct RecoveryState {
     now: OffsetDateTime,
     pass: RecoveryPass,
     ran_at: Option<OffsetDateTime>,
-    /// The end of the pause after a rate limit or a failure.
+    /// The earliest time for the next run, after a rate limit or a failure.
     not_before: Option<OffsetDateTime>,
     problem: Option<String>,
     request: Option<RequestedRun>,
@@ -151,7 +151,8 @@ impl RunOutcome {
 struct ActiveRuns {
     tasks: JoinSet<FinishedRun>,
     running_sources: BTreeSet<String>,
-    /// The sources that were checked. A managed source maps to its version at that time.
+    /// The sources that were checked. For a managed source, the value is the version that it had
+    /// then.
     checked_versions: HashMap<String, Option<Uuid>>,
 }
 
@@ -246,8 +247,8 @@ impl Recovery {
         }
     }
 
-    /// Returns the sources with `recover`. Those without a secret are left out, because they could
-    /// neither sign nor verify events.
+    /// Returns the sources that have the setting `recover`. Sources without a secret are left out,
+    /// because they could neither sign nor verify events.
     fn sources(&self) -> HashMap<String, Arc<ReadySource>> {
         let mut sources = HashMap::new();
         for (name, served) in self.ingest.sources.all().entries() {
@@ -416,7 +417,8 @@ impl Recovery {
             connection.run(query).await?;
 
             // Raise the alerts before saving the progress, because no later run would raise them
-            // afterwards. The two can't share a transaction, because all runs use one connection.
+            // afterwards. Alerts and progress can't share a transaction, because all runs use one
+            // connection.
             if let Some(problem) = &problem {
                 self.announce_problem(connection, &state, problem).await?;
             }
@@ -441,7 +443,7 @@ impl Recovery {
         Ok(!dry_run)
     }
 
-    /// Compares the provider's list with the log, and recovers what is missing.
+    /// Compares the provider's list with the event log, and recovers what is missing.
     async fn check(
         &self,
         connection: &Connection,

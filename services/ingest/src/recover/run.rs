@@ -20,11 +20,11 @@ use std::collections::HashSet;
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::Row;
 
-/// The API requests that are reserved for redeliveries, so that reading a long list can't use them
-/// all.
+/// The number of API requests that are reserved for redeliveries, so that reading a long list can't
+/// use them all.
 const RESERVED_REQUESTS: u32 = MAX_REQUESTS / 2;
-/// How long before a listed delivery its event can have arrived. The delivery may be a redelivery,
-/// which GitHub allows for three days, and GitHub Enterprise Server for seven.
+/// How far before a delivery's time to search the event log for its event. The delivery may be a
+/// redelivery, which GitHub allows for three days, and GitHub Enterprise Server for seven.
 const ARRIVAL_LOOKBACK: Duration = Duration::days(8);
 /// GitHub certainly still has a delivery that is younger than this.
 const CERTAINLY_LISTED_FOR: Duration = Duration::days(2);
@@ -37,9 +37,10 @@ const OVERLAP: Duration = Duration::minutes(10);
 #[derive(Debug, Clone)]
 pub struct RecoveryPass {
     pub until: OffsetDateTime,
-    /// When the first run of this pass began. None until then.
+    /// When the first run of this pass began. `None` if the pass has not begun.
     pub began_at: Option<OffsetDateTime>,
-    /// Where the provider's list continues. None at its start and after its end.
+    /// The provider's cursor for the next page to read. `None` before the first page and after the
+    /// last.
     pub cursor: Option<String>,
     /// Whether an operator requested the pass. A manual pass recovers every missing event, even one
     /// that ingest has rejected or has already requested too often.
@@ -73,7 +74,7 @@ pub struct RecoveryRun<'a> {
     pub webhook: WebhookSettings,
     /// Whether to count the missing events without recovering them.
     pub dry_run: bool,
-    /// An operator requested this run.
+    /// Whether an operator requested this run.
     pub is_manual: bool,
     pub report: RecoveryReport,
     /// The provider's ids of the events that this run has already looked at.
@@ -81,7 +82,8 @@ pub struct RecoveryRun<'a> {
 }
 
 impl RecoveryRun<'_> {
-    /// Checks the list up to the request limit, then requests what is missing.
+    /// Reads as much of the provider's list as the limit on API requests allows, and recovers the
+    /// missing events.
     pub async fn execute(&mut self, pass: &mut RecoveryPass) -> Result<(), StopReason> {
         let began_at = *pass.began_at.get_or_insert(self.now);
         self.read_webhook().await?;
@@ -138,10 +140,10 @@ impl RecoveryRun<'_> {
     async fn read_webhook(&mut self) -> Result<(), StopReason> {
         self.webhook = match self.provider {
             RecoveryProvider::Stripe { hook } => {
-                stripe::webhook(&mut self.api, hook.as_deref(), &self.source.name).await?
+                stripe::fetch_settings(&mut self.api, hook.as_deref(), &self.source.name).await?
             }
             RecoveryProvider::GitHub { hook, app } => {
-                let settings = github::webhook(&mut self.api, hook, app.is_some()).await;
+                let settings = github::fetch_settings(&mut self.api, hook, app.is_some()).await;
                 settings.unwrap_or_default()
             }
         };
@@ -157,7 +159,7 @@ impl RecoveryRun<'_> {
     ) -> Result<DeliveryPage, StopReason> {
         let mut page = match self.provider {
             RecoveryProvider::GitHub { hook, .. } => {
-                github::page(&mut self.api, hook, cursor).await?
+                github::fetch_page(&mut self.api, hook, cursor).await?
             }
             RecoveryProvider::Stripe { .. } => {
                 let filter = stripe::EventFilter {
@@ -166,7 +168,7 @@ impl RecoveryRun<'_> {
                     now: began_at,
                     includes_delivered: pass.is_manual,
                 };
-                stripe::page(&mut self.api, &filter, cursor).await?
+                stripe::fetch_page(&mut self.api, &filter, cursor).await?
             }
         };
 
@@ -209,7 +211,7 @@ impl RecoveryRun<'_> {
         Ok(deliveries)
     }
 
-    /// Returns the ids of those deliveries that were already requested too often.
+    /// Returns the ids of the deliveries that were already requested too often.
     async fn abandoned_ids(
         &self,
         deliveries: &[ProviderDelivery],
@@ -225,9 +227,9 @@ impl RecoveryRun<'_> {
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
     }
 
-    /// Counts the deliveries that were requested for the last time during the period of the pass,
-    /// and are still missing. This reads the database, because the provider's list has no entry for
-    /// a redelivery request that the provider has refused.
+    /// Counts the deliveries that are still missing although their third and last redelivery was
+    /// requested since `pass.until`. This reads the database, because the provider's list has no
+    /// entry for a redelivery request that the provider has refused.
     async fn count_abandoned(&self, pass: &RecoveryPass) -> Result<usize, StopReason> {
         if pass.is_manual {
             return Ok(0);
@@ -265,7 +267,7 @@ impl RecoveryRun<'_> {
         }
     }
 
-    /// Returns the ids of those deliveries whose events are in the log.
+    /// Returns the ids of the deliveries whose events are in the event log.
     async fn stored_ids(
         &self,
         deliveries: &[ProviderDelivery],

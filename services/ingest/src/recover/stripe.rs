@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use time::{Duration, OffsetDateTime};
 
-/// Maximum number of types that the API accepts as a filter.
+/// The maximum number of event types that the API accepts as a filter.
 const MAX_TYPES: usize = 20;
 /// Events younger than this are left out, because their first attempt may still be on its way.
 const MIN_EVENT_AGE: Duration = Duration::MINUTE;
@@ -60,7 +60,7 @@ pub struct EventFilter<'a> {
 
 /// Fetches the settings of the webhook endpoint whose id is `hook`. Without `hook`, finds the
 /// endpoint by its URL.
-pub async fn webhook(
+pub async fn fetch_settings(
     api: &mut ProviderApi,
     hook: Option<&str>,
     source: &str,
@@ -97,7 +97,7 @@ pub async fn webhook(
 }
 
 /// Fetches one page of events, newest first.
-pub async fn page(
+pub async fn fetch_page(
     api: &mut ProviderApi,
     filter: &EventFilter<'_>,
     cursor: Option<&str>,

@@ -18,14 +18,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// The most names of unknown sources that are counted between two writes.
+/// The maximum number of unknown source names that are counted between two writes.
 const MAX_NAMES: usize = 20;
 /// How many characters of an unknown name are kept: one more than a valid name can have.
 const MAX_CHARACTERS: usize = 64;
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// How many wrong signatures may come with one verified check. Xero sends three.
 const WRONG_SIGNATURES_PER_CHECK: usize = 3;
-/// How many wrong signatures of a source can be excused in one write. Each takes a statement.
+/// The maximum number of a source's wrong signatures that one write can excuse. Each takes an SQL
+/// statement.
 const MAX_UNDECIDED: usize = 4 * WRONG_SIGNATURES_PER_CHECK;
 
 /// Counts requests in memory, and writes the counts every second. Cheap to clone.
@@ -49,8 +50,8 @@ struct SourceCounts {
     from_provider: Option<RejectionTally>,
     /// Whether ingest couldn't tell who sent at least one of the `suspects`.
     has_unknown_sender: bool,
-    /// Wrong signatures that may belong to a [`SignatureCheck`], oldest first. So far, they count
-    /// only in `all`.
+    /// Wrong signatures that may belong to a [`SignatureCheck`], oldest first. While undecided,
+    /// they count only in `all`.
     undecided: Vec<RejectionTally>,
     verified_checks: usize,
 }
@@ -87,7 +88,8 @@ impl SourceCounts {
 
     /// Records verified checks, and drops the undecided rejections that belong to one.
     ///
-    /// The database matches them, because the requests of one check can reach several processes.
+    /// The matching happens in the database, because the requests of one check can reach several
+    /// processes.
     async fn excuse(&mut self, connection: &Connection, source: &str) -> Result<(), StoreError> {
         if self.verified_checks > 0 {
             let expected = self.verified_checks * WRONG_SIGNATURES_PER_CHECK;
@@ -244,7 +246,7 @@ impl RejectionCounts {
         counts.undecided = undecided;
     }
 
-    /// Counts a request for an unknown source. Returns the name as it is safe to show.
+    /// Counts a request for an unknown source. Returns a form of the name that is safe to show.
     pub fn add_unknown(&self, name: &str) -> String {
         let printable = |c: char| if c.is_ascii_graphic() { c } else { '?' };
         let name: String = name.chars().take(MAX_CHARACTERS).map(printable).collect();

@@ -11,8 +11,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// How many duplicates can wait. Further ones are not recorded, because the record is only for
-/// information.
+/// The maximum number of queued duplicates. Further ones are not recorded, because the record is
+/// only for information.
 const QUEUE_CAPACITY: usize = 1_000;
 
 /// The stored event that a duplicate repeats.
@@ -76,7 +76,8 @@ impl DuplicateRecorder {
             .collect())
     }
 
-    /// Redelivers the event to listeners and subscriptions. The audit log names the provider.
+    /// Redelivers the event to listeners and subscriptions. The audit log records `provider` as
+    /// having asked for it.
     ///
     /// # Errors
     /// The database failed, or cannot be reached.

@@ -1,6 +1,6 @@
 //! Records answered and rejected handshakes, after the response. A handshake is a request with
-//! which a provider checks a URL. If the provider expects a confirmation request, this sends it
-//! first.
+//! which a provider checks a URL. If the provider expects a confirmation request, that request is
+//! sent before the handshake is recorded.
 
 use crate::store;
 use hooks_core::db::{Pool, describe};
@@ -12,7 +12,8 @@ use log::Level;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// How many handshakes can wait. Further ones are not recorded, because anybody can send them.
+/// The maximum number of queued handshakes. Further ones are not recorded, because anybody can send
+/// them.
 const QUEUE_CAPACITY: usize = 32;
 
 /// How a handshake ended. Operators see its `Display` text.
@@ -23,7 +24,7 @@ pub enum HandshakeOutcome {
     /// The reason may name headers and settings, but must not contain their values.
     #[display("rejected: {_0}")]
     Rejected(String),
-    /// The provider accepted the request that confirms the subscription.
+    /// The provider accepted ingest's confirmation request.
     #[display("confirmed")]
     Confirmed,
     #[display("not confirmed: {_0}")]
@@ -36,7 +37,7 @@ pub struct Handshake {
     pub source: Arc<str>,
     pub kind: &'static str,
     pub outcome: HandshakeOutcome,
-    /// The URL to GET to confirm the subscription.
+    /// The provider's URL to request with GET, if the handshake needs a confirmation.
     pub confirm: Option<String>,
 }
 

@@ -1,5 +1,5 @@
 //! Work that a request causes besides storing its event:
-//! - before verification, fetch the provider's published keys
+//! - before verification, fetch the provider's public keys
 //! - before responding to a handshake, store the secret that the provider sent
 //! - after the response, record handshakes, rejected requests and duplicates
 
@@ -42,7 +42,6 @@ pub struct SideTasks {
 }
 
 impl SideTasks {
-    /// Starts the tasks.
     pub fn start(
         pool: Pool,
         vault: Vault,
@@ -78,8 +77,8 @@ impl SideTasks {
         Ok(side_tasks)
     }
 
-    /// Fetches the provider's keys that a request refers to, unless they are cached. If a cached
-    /// key is old but still usable, it is refreshed in the background.
+    /// Fetches the provider's public keys that a request refers to, unless they are cached. If a
+    /// cached key is old but still usable, it is refreshed in the background.
     pub async fn fetch_keys(
         &self,
         source: &ReadySource,
@@ -107,8 +106,8 @@ impl SideTasks {
         }
     }
 
-    /// Stores the secret that a handshake carries, if any, and records the handshake. Must succeed
-    /// before the response.
+    /// Stores the secret that a handshake carries, if any, and records the handshake. The handshake
+    /// may be answered only after this has succeeded.
     ///
     /// # Errors
     /// The response to send instead.
@@ -180,7 +179,7 @@ impl SideTasks {
         });
     }
 
-    /// Counts a rejected request, separately if it looks like the provider's.
+    /// Counts a rejected request, and guesses whether the provider has sent it.
     pub fn count_rejected(
         &self,
         source: &ReadySource,

@@ -21,11 +21,11 @@ use time::OffsetDateTime;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// How many rejected requests can wait. Further ones are dropped.
+/// The maximum number of queued rejected requests. Further ones are dropped.
 const QUEUE_CAPACITY: usize = 16;
-/// Longer bodies are truncated, and their signature is not examined.
+/// The maximum size of a body whose signature is examined. Longer bodies are truncated.
 pub const MAX_EXAMINED_BYTES: usize = 1024 * 1024;
-/// How much of a body is stored.
+/// The maximum number of bytes that are stored of a body.
 const MAX_STORED_BYTES: usize = 64 * 1024;
 /// At most one request per source and cause is stored in this time.
 const MIN_INTERVAL: time::Duration = time::Duration::SECOND;

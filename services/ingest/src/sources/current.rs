@@ -15,8 +15,8 @@ use std::sync::Arc;
 use std::time::Instant;
 use uuid::Uuid;
 
-/// The longest reason that is recorded for an invalid source, in characters. It must fit a row of
-/// the overview.
+/// The maximum length of the reason why a source is invalid. The reason must fit into a row of the
+/// console's overview.
 const MAX_REASON_CHARACTERS: usize = 500;
 
 /// The state of one source name. A source keeps its `Arc` for as long as it is unchanged.
@@ -28,7 +28,7 @@ pub enum ServedSource {
 }
 
 impl ServedSource {
-    /// Whether both are the result of the same compilation.
+    /// Whether `self` and `other` are the result of the same compilation.
     pub fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Ready(this), Self::Ready(other)) => Arc::ptr_eq(this, other),
@@ -38,7 +38,8 @@ impl ServedSource {
         }
     }
 
-    /// Whether it was compiled from this very definition.
+    /// Whether the source was compiled from exactly this `Arc`, and not just from an equal
+    /// definition.
     fn has_definition(&self, definition: &Arc<Source>) -> bool {
         let compiled_from = match self {
             Self::Ready(source) => Some(&source.definition),
@@ -168,8 +169,8 @@ struct CurrentSourcesInner {
     keys: Arc<KeyStore>,
     /// The largest request body of any source, in bytes.
     max_body_size: u64,
-    /// The captured secrets by source. Locked during an update, so that an older update never
-    /// replaces a newer one.
+    /// The secrets that providers have sent in handshakes, by source. The lock is held during an
+    /// update, so that an older update never replaces a newer one.
     captured: Mutex<BTreeMap<String, CapturedSecret>>,
 }
 
@@ -215,7 +216,7 @@ impl CurrentSources {
         self.0.sources.read().clone()
     }
 
-    /// The keys that were fetched from providers. They are kept when the sources change.
+    /// The public keys that were fetched from providers. They are kept when the sources change.
     pub fn keys(&self) -> &Arc<KeyStore> {
         &self.0.keys
     }

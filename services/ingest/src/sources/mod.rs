@@ -38,7 +38,7 @@ pub struct ReadySource {
     pub settings: VerifierSettings,
     pub record_rejected: bool,
     pub provider_headers: ProviderHeaders,
-    /// Set if the provider tests the URL with wrong signatures.
+    /// How the provider tests the URL with wrong signatures, if it does.
     pub signature_check: Option<&'static SignatureCheck>,
     /// Whether the operator's own applications publish the events, instead of a provider.
     pub is_published: bool,
@@ -64,7 +64,8 @@ pub struct ReadySource {
     captured: Option<CapturedSecret>,
     compiled_at: Instant,
     /// Whether the table `sources` already lists where this source's requests carry credentials.
-    /// This is true from the start for a managed source, because they are saved with it.
+    /// This is true from the start for a managed source, because those locations are saved together
+    /// with the source.
     are_credentials_recorded: AtomicBool,
 }
 
@@ -164,7 +165,7 @@ impl ReadySource {
 #[derive(Debug, Clone)]
 pub struct CapturedSecret {
     pub secret: Secret,
-    /// Until then, another handshake may replace the secret.
+    /// The time until which another handshake may replace the secret.
     pub renewable_until: Option<OffsetDateTime>,
     /// The verifier that a managed source had when the secret was read.
     pub verifier: Option<Value>,
@@ -242,7 +243,7 @@ fn verifier_settings(
 
     if let Some(captured) = captured {
         // The captured secret comes first, because responses to handshakes are signed with the
-        // first one.
+        // first secret.
         settings.secrets.insert(0, captured.secret.clone());
         // The captured secret may be older than the configured ones.
         settings.secrets_are_newest_first = false;

@@ -16,8 +16,8 @@ use tokio::sync::Mutex;
 pub struct SourceRows {
     pool: Pool,
     sources: CurrentSources,
-    /// The sources of the last successful write. Locked during a write, so that older rules never
-    /// replace newer ones.
+    /// The sources as of the last successful write. The lock is held during a write, so that older
+    /// rules never replace newer ones.
     last_write: Arc<Mutex<Option<Arc<Sources>>>>,
 }
 
@@ -171,7 +171,7 @@ impl<'a> SourceChanges<'a> {
 
         // All processes apply a change of a managed source at the same time. A process with
         // different encryption keys may find the source invalid, and this process must not clear
-        // the problem that it records.
+        // the problem that the other one records.
         let follows_change = last_write.is_some_and(|last_write| {
             last_write.snapshot.is_loaded()
                 && Arc::ptr_eq(last_write.snapshot.config(), sources.snapshot.config())

@@ -25,7 +25,8 @@ pub enum ApparentSender {
     /// The request has a wrong signature, but this provider sends such requests on purpose to test
     /// a URL.
     TestingProvider,
-    /// The request lacks the headers that the provider sends, or is a sample from `hooksctl send`.
+    /// The request lacks the headers that the provider sends, or is a test event from
+    /// `hooksctl send`.
     Stray,
     /// There is no way to tell. For example, with a `bearer` verifier, a provider that omits its
     /// token looks like any other client.
@@ -58,7 +59,7 @@ impl ProviderHeaders {
         }
     }
 
-    /// Classifies a rejected request. `reason` is set if its verification has failed.
+    /// Classifies a rejected request. `reason` says why its verification has failed, if it has.
     pub fn sender(&self, headers: &HeaderMap, reason: Option<Reason>) -> ApparentSender {
         // A signature or a credential can also be in the query or the body.
         let has_signature = matches!(

@@ -33,7 +33,8 @@ pub struct Vault {
     /// The encryption keys. Without them no secret can be stored, and handshakes that carry one are
     /// not answered.
     keys: Option<Keyring>,
-    /// While the keys are wrong, nothing is stored, because other processes couldn't decrypt it.
+    /// Detects wrong encryption keys. While they are wrong, no secret is stored, because other
+    /// processes couldn't decrypt it.
     key_check: KeyCheck,
     /// When each source last had a handshake that came too late.
     late_at: Arc<Mutex<BTreeMap<String, Instant>>>,
@@ -144,7 +145,7 @@ impl ExportedSecrets {
 
 /// The secrets that push-workers should have for a source.
 struct Handover {
-    /// None if the push-workers should have no secrets for the source.
+    /// The secrets in plain text, or `None` if the push-workers should have none for the source.
     secrets: Option<Secret>,
     /// When this process read the configuration behind this decision. If processes disagree, the
     /// newest configuration wins.
@@ -342,7 +343,8 @@ impl SecretSync {
     }
 }
 
-/// Loads and hands over secrets until shutdown. Without the right keys there is nothing to do.
+/// Loads and hands over secrets until shutdown. Without the right encryption keys there is nothing
+/// to do.
 pub async fn watch(vault: Vault, sources: CurrentSources, shutdown: CancellationToken) {
     let Some(keys) = vault.keys else { return };
     let watcher = SecretSync {

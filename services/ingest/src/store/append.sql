@@ -7,7 +7,8 @@
 --   restore, until the heads are raised, it writes nothing and returns no rows.
 --
 -- Each array has one element per event. $window_seconds says for how long an event with the same
--- key is a duplicate. With 0, only the same event_id matches, when a writer repeats a batch.
+-- deduplication key is a duplicate. With 0, only the same event_id matches, when a writer repeats a
+-- batch.
 --
 -- Uses a generic plan, so that planning neither looks at the values nor copies the bodies.
 with input as materialized (
@@ -40,7 +41,7 @@ duplicates as materialized (
         $sources::text[], $event_ids::text[], $dedupe_keys::bytea[], $window_seconds::bigint[])
 ),
 unstored_events as (
-    -- The other events. Of several with the same key, only the first is new.
+    -- The other events. Of several with the same deduplication key, only the first is new.
     select input.*, head.last_sequence, head.at,
         input.ordinal = first_value(input.ordinal)
             over (partition by input.source, input.dedupe_key order by input.ordinal) as is_new

@@ -11,8 +11,8 @@
 --
 -- The parameters are arrays with one element per event, as in append.sql. They are read by
 -- subscript `n`, the event's ordinal in the batch, because `unnest` would copy each value. The
--- batch must not contain two duplicates of each other. Nor may it contain a sample, such as one
--- from `hooksctl send`, because handling samples would slow down every batch.
+-- batch must not contain two duplicates of each other. Nor may it contain a sample, such as a test
+-- event from `hooksctl send`, because handling samples would slow down every batch.
 --
 -- Each result row lists the ordinals of events, which have consecutive sequence numbers that follow
 -- `before`. There is one row for the new events of each source, and one for each event that was

@@ -2,7 +2,7 @@
 -- way, so it is allowed only within $window_seconds after the source was added, or while an
 -- operator permits it. `is_late` means that the source has no secret, and that this time is over.
 with state as (
-    -- Whether the source has a secret, and whether the time for its first handshake is running.
+    -- Whether the source has a secret, and whether its first handshake is still allowed.
     select exists (select from hooks_relay.captured_secrets where source = $source) as has_secret,
         exists (
             select from hooks_relay.sources
@@ -11,7 +11,7 @@ with state as (
         ) as is_open
 ),
 stored as (
-    -- Stores a first secret within that time, or replaces one while it is renewable.
+    -- Stores a first secret if that is still allowed, or replaces a secret until `renewable_until`.
     insert into hooks_relay.source_secrets as existing (source, captured)
     select $source, $sealed_secret::bytea from state where has_secret or is_open
     on conflict (source) do update

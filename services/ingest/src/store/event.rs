@@ -11,10 +11,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use time::OffsetDateTime;
 
-/// The memory that a held event takes besides its content: its 400-byte job in a B-tree whose nodes
-/// are half full, and its entry in a hash map.
+/// The memory that a held event takes besides its content: its `StoreJob` of 400 bytes, in a B-tree
+/// whose nodes are half full, and its entry in a hash map.
 const OVERHEAD_BYTES: usize = 1024;
-/// The size of a test event's body: four of PostgreSQL's pages.
+/// The size of the body in a test write: four of PostgreSQL's pages.
 const TEST_WRITE_BODY_BYTES: usize = 32 << 10;
 
 /// An event as a writer stores it.
@@ -23,19 +23,20 @@ pub struct NewEvent {
     pub source: Arc<str>,
     pub event_id: String,
     pub dedupe_key: [u8; 32],
-    /// For how many seconds an event with the same key is a duplicate; 0 if deduplication is off.
+    /// For how many seconds an event with the same `dedupe_key` is a duplicate; 0 if deduplication
+    /// is off.
     pub window_seconds: i64,
     pub provider_id: Option<String>,
     pub event_type: Option<String>,
     pub provider_timestamp: Option<OffsetDateTime>,
-    /// See [`hooks_verify::VerifiedEvent::scheme`].
+    /// The scheme that verified the event. See [`hooks_verify::VerifiedEvent::scheme`].
     pub verified_scheme: Option<i64>,
     /// True if the event doesn't prove that the provider's webhook works, because it has the
     /// [`hooks_core::event::SAMPLE_HEADER`] or was fetched from the provider's API.
     pub is_sample: bool,
     pub method: String,
     pub target: Vec<u8>,
-    /// Encoded by [`hooks_core::event::encode_headers`].
+    /// The headers, encoded by [`hooks_core::event::encode_headers`].
     pub headers: Vec<u8>,
     /// Whether the headers have the sender's order and spelling.
     pub has_raw_headers: bool,
@@ -142,10 +143,11 @@ impl DedupeIdentity {
     }
 }
 
-/// What a duplicate caused.
+/// Whether a duplicate has caused its stored event to be delivered again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Redelivery {
-    /// It was only recorded: the provider retries by itself, or ingest requested the delivery.
+    /// The duplicate was only recorded, because the provider retries by itself, or ingest requested
+    /// the delivery.
     NotRequested,
     /// Listeners and subscriptions get the event again.
     Started,

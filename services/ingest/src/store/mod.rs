@@ -57,7 +57,8 @@ hooks_core::statements! {
          where to_regclass('hooks_relay.events_' || to_char(day, 'YYYYMMDD')) is null
          order by day";
 
-    /// Creates the partition of one UTC day. Must not run inside a transaction that stores events.
+    /// Creates the event log's partition for one UTC day. Must not run inside a transaction that
+    /// stores events.
     pub OPEN_DAY = "select hooks_relay.ensure_events_partition($day) as opened";
 
     /// Shows in the view `store_problems` why this process cannot store events.
@@ -69,7 +70,7 @@ hooks_core::statements! {
 
     pub RECORD_DUPLICATE = include_str!("record_duplicate.sql");
 
-    /// A time before the longest `dedupe_window`, by the database's clock.
+    /// A time that lies further back than the longest `dedupe_window`, by the database's clock.
     pub BEFORE_DEDUPE_WINDOW = "select now() - interval '4 days' as time";
 
     /// The ids of some events of a source. `$received_after` is a parameter, because with `now()`

@@ -14,7 +14,8 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
-/// A longer list of names is replaced by `*`. PostgreSQL's limit is 7,999 bytes.
+/// The maximum size of a NOTIFY's list of sources. A longer list is replaced by `*`. PostgreSQL's
+/// limit is 7,999 bytes.
 const MAX_PAYLOAD_BYTES: usize = 7_000;
 /// The pause after each NOTIFY. If more events arrive within it, ingest is under load.
 const SHORT_INTERVAL: Duration = Duration::from_millis(1);
@@ -49,7 +50,7 @@ impl Notifier {
     }
 
     /// Notifies readers that these sources have new events.
-    pub fn sources<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
+    pub fn notify<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
         let mut pending = self.0.lock();
         for name in names {
             if !pending.contains(name) {

@@ -1,4 +1,4 @@
-//! Creates the partitions of the log for the coming days. Push-workers do so too, but an
+//! Creates the partitions of the event log for the coming days. Push-workers do so too, but an
 //! installation may have no push-worker, or may have been suspended for more than a week.
 
 use crate::store;

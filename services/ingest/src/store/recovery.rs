@@ -2,8 +2,8 @@
 //! the provider has sent or tried to send. `recover/mod.rs` explains runs and passes.
 
 hooks_core::statements! {
-    /// Tries to take the lock that every run of source `$name` needs. The first key is "recv" in
-    /// ASCII.
+    /// Tries to take the lock that every run of source `$name` needs. The lock's first number is
+    /// "recv" in ASCII.
     pub LOCK = "select pg_try_advisory_lock(1919247222, hashtext($name)) as locked";
     pub UNLOCK = "select pg_advisory_unlock(1919247222, hashtext($name))";
 
@@ -105,7 +105,8 @@ hooks_core::statements! {
              requested_at = case when $is_requested then clock_timestamp() end
          where source = $source and provider_id = $provider_id";
 
-    /// Deletes the old requests of source `$name`. Providers repeat deliveries only for a few days.
+    /// Deletes the old redelivery requests of source `$name`. Providers repeat deliveries only for
+    /// a few days.
     pub PURGE =
         "delete from hooks_relay.redelivery_requests
          where source = $name and delivered_at < clock_timestamp() - interval '30 days'";

@@ -1,6 +1,7 @@
 -- Records the settings that other services need for the sources of hooks.yaml, from the JSON list
 -- $rules. `credentials` and `scheme_headers` only ever grow, because older events may still use the
--- earlier locations. Sorted, so that two processes never deadlock. Writes only rows that change.
+-- earlier locations. The rows are sorted, so that two processes never deadlock. Writes only rows
+-- that change.
 insert into hooks_relay.sources as existing (
     name, retention, paused, credentials, scheme_headers, renew_after, expect_every, expected_since,
     configured_body_limit, body_limit)

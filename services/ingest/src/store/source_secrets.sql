@@ -1,5 +1,5 @@
 -- For each source: the secret captured from a handshake, the secrets with which push-workers renew
--- signatures, and whether any subscription needs the latter. For a managed source, `verifier` is
+-- signatures, and whether any subscription needs such renewals. For a managed source, `verifier` is
 -- the verifier to which the captured secret belongs. Takes no locks.
 select source, captured, renewable_until, for_renewal, renewing.source is not null as is_needed,
     (select verifier from hooks_relay.sources where name = source and captured is not null)

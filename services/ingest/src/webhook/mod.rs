@@ -157,8 +157,8 @@ impl Ingest {
         }
     }
 
-    /// Gets everything that verification needs: the body, the provider's key, and permits for a
-    /// large body.
+    /// Gets everything that verification needs: the body, the provider's public key, and permits
+    /// for a large body.
     ///
     /// Until this returns, the memory budget may drop the body to make room for other requests.
     /// This request then fails with `NoCapacity`.

@@ -17,15 +17,15 @@ use std::sync::Arc;
 use time::OffsetDateTime;
 use tokio::sync::OwnedSemaphorePermit;
 
-/// Larger bodies are verified on a blocking thread, because hashing them would delay the thread's
-/// other connections.
+/// The maximum size of a body that is verified on the request's own thread. Larger bodies get a
+/// blocking thread, because hashing them would delay other connections.
 const MAX_INLINE_VERIFY_BYTES: usize = 256 * 1024;
 
 /// A request that has arrived completely, and is ready to be verified.
 pub struct ReceivedRequest {
     pub incoming: IncomingRequest,
     pub memory: Reservation,
-    /// None if the body is small enough to be verified on the request's own thread.
+    /// The permits to verify a large body. A small body needs none.
     pub permits: Option<VerificationPermits>,
 }
 
@@ -92,8 +92,8 @@ pub fn check(
     }
 }
 
-/// Reads the event type from a body that is compressed or not in UTF-8. Only for verified requests,
-/// because decompressing is expensive.
+/// Reads the event type from a body that is compressed or not in UTF-8. Call this only for verified
+/// requests, because decompressing is expensive.
 fn type_in_encoded_body(source: &ReadySource, incoming: &IncomingRequest) -> Option<String> {
     if !source.verifier.has_type_in_body() {
         return None;

@@ -2,9 +2,9 @@
 //! the queue gives its jobs to the next free writer.
 //!
 //! If the connection breaks during a commit, the batch may or may not have been stored, and it is
-//! simply sent again. Its events keep their deduplication keys, so the second attempt waits for the
-//! first on the locks of the sources' heads, and then finds its rows. Merely querying for the rows
-//! could miss them while the first commit is still being flushed.
+//! simply sent again. The second attempt waits for the first on the locks of the sources' heads,
+//! and then finds the stored rows by their deduplication keys. Merely querying for the rows could
+//! miss them while the first commit is still being flushed.
 
 use super::pipelined::{self, LogPosition};
 use super::single_statement::SingleStatementStore;
@@ -30,7 +30,8 @@ const CONNECTION_OPTIONS: ConnectionOptions = ConnectionOptions {
 };
 
 /// After a promotion or a restore, the database stores nothing until the heads are raised. This is
-/// how often a writer raises them and resends a batch before it returns the batch to the queue.
+/// the maximum number of times that a writer raises them and resends a batch before it returns the
+/// batch to the queue.
 const MAX_HEAD_RAISES: usize = 4;
 /// The longest time from the start of one failed attempt to the next. Within this time, ingest
 /// notices that the database is back.
@@ -41,8 +42,8 @@ const MIN_TEST_WRITE_PAUSE: Duration = Duration::from_millis(250);
 /// write has shown that the database works.
 const SUSPECT_AFTER: u32 = 2;
 /// After this many failed commits, a webhook is quarantined. By then it has failed twice right
-/// after a successful test write. Once is not enough, because another outage could have caused
-/// that.
+/// after a successful test write. One such failure is not enough, because another outage could have
+/// caused it.
 const QUARANTINE_AFTER: u32 = SUSPECT_AFTER + 2;
 
 /// One writer: a connection, and the logic that commits batches on it.
@@ -50,7 +51,7 @@ pub struct BatchWriter {
     number: usize,
     settings: WriterSettings,
     database: ReconnectingConnection,
-    direct: SingleStatementStore,
+    single_statement: SingleStatementStore,
     pause: ReconnectBackoff,
     last_used_at: Instant,
 }
@@ -61,7 +62,7 @@ impl BatchWriter {
             number,
             database: ReconnectingConnection::new(settings.target.clone(), CONNECTION_OPTIONS),
             settings,
-            direct: SingleStatementStore::default(),
+            single_statement: SingleStatementStore::default(),
             pause: ReconnectBackoff::default(),
             last_used_at: Instant::now(),
         }
@@ -288,7 +289,7 @@ impl BatchWriter {
         connection: &Arc<Connection>,
         batch: &[StoreJob],
     ) -> Result<Option<Vec<LogPosition>>, Error> {
-        match self.direct.store(connection, batch).await {
+        match self.single_statement.store(connection, batch).await {
             Ok(Some(positions)) => Ok(Some(positions)),
             Ok(None) => pipelined::store(connection, batch).await,
             // For example, a partition that the statement names was dropped, or may not be read.
@@ -385,7 +386,7 @@ impl BatchWriter {
         if !changed_sources.is_empty() {
             self.settings
                 .notifier
-                .sources(changed_sources.iter().map(AsRef::as_ref));
+                .notify(changed_sources.iter().map(AsRef::as_ref));
         }
     }
 

@@ -39,7 +39,7 @@ macro_rules! bind {
 /// The events of a batch, column by column. Each vector has one element per event.
 #[derive(Debug, Default)]
 pub struct BatchColumns<'a> {
-    /// The size of all events.
+    /// The total size of the events.
     pub bytes: usize,
     pub sources: Vec<&'a str>,
     event_ids: Vec<&'a str>,

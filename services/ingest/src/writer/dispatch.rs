@@ -38,7 +38,7 @@ struct Dispatcher {
     writing_since: BTreeMap<usize, Instant>,
     /// The number of writers that are connecting.
     connecting: usize,
-    /// The writer whose commit new events wait for, so that they collect into one batch.
+    /// The number of the writer that is committing while new events collect into the next batch.
     awaited_writer: Option<usize>,
     reviewed_at: Instant,
     /// Whether all clones of the `WriterPool` are dropped, so that no more jobs can arrive.

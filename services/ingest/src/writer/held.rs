@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 pub struct HeldJobs {
     /// The jobs by their number, which is their order of arrival.
     jobs: BTreeMap<u64, StoreJob>,
-    /// The number of the job with each merge key.
+    /// The job number for each [`StoreJob::merge_key`].
     numbers: HashMap<[u8; 32], u64>,
     bytes: usize,
 }

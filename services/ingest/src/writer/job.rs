@@ -60,7 +60,7 @@ pub struct Webhook {
     /// The source as it was when it verified the request.
     pub source: Arc<ReadySource>,
     pub verified_at: OffsetDateTime,
-    /// Until when the webhook may be held. None if it must not be held.
+    /// The time until which the webhook may be held. None if it must not be held.
     pub hold_until: Option<OffsetDateTime>,
 }
 
@@ -69,23 +69,23 @@ pub struct Webhook {
 pub struct StoreJob {
     pub event: NewEvent,
     pub origin: EventOrigin,
-    /// Releases the memory when the job is dropped.
+    /// The event's share of the memory budget, which is released when the job is dropped.
     pub memory: Reservation,
-    /// Makes a stopping process wait for this job. Set if the job may be held.
+    /// Makes a stopping process wait for this job. Only a job that may be held has this token.
     pub _delays_stop: Option<TaskTrackerToken>,
-    /// Sends the outcome to the waiting sender. None once the job is held. Dropping it gives the
+    /// The channel to the waiting sender. It is dropped when the job becomes held, which gives the
     /// sender its 503.
     pub reply: Option<oneshot::Sender<StoreOutcome>>,
     /// When its sender began to wait.
     pub waiting_since: Instant,
     /// The job's position in the order of arrival. The queue sets it.
     pub number: u64,
-    /// See [`NewEvent::fingerprint`].
+    /// A hash of the whole request, if deduplication is off. See [`NewEvent::fingerprint`].
     pub fingerprint: Option<[u8; 32]>,
     /// Held jobs with the same merge key are merged into one. This is the event's `dedupe_key`, or
     /// the merge key of the source's previous job if both have the same fingerprint.
     pub merge_key: [u8; 32],
-    /// Whether it was in a batch that failed.
+    /// Whether the job has been in a batch that failed.
     pub has_failed: bool,
     /// The number of failed commits that this event may have caused. Too many lead to quarantine,
     /// so only webhooks count them: published events must never overtake one another.

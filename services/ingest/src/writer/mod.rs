@@ -33,7 +33,7 @@ use tokio::time::timeout_at;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Handle to the writers of a process. Cheap to clone.
+/// A handle to the writers of a process. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct WriterPool {
     queue: mpsc::UnboundedSender<StoreJob>,
@@ -50,7 +50,7 @@ pub struct WriterSettings {
     pub writers: usize,
     /// How long a sender waits for its commit before it gets 503 (`ingest.commit_deadline`).
     pub deadline: Duration,
-    /// The memory for held webhooks.
+    /// The maximum total size of all held webhooks.
     pub max_held_bytes: usize,
     pub sources: CurrentSources,
     pub notifier: Notifier,

@@ -27,7 +27,7 @@ impl Quarantine {
         self.by_source.values().map(HeldJobs::len).sum()
     }
 
-    /// The jobs of one source.
+    /// Returns the quarantined jobs of one source, so that a job can be added.
     pub fn of_source(&mut self, source: &Arc<str>) -> &mut HeldJobs {
         self.by_source.entry(source.clone()).or_default()
     }

@@ -16,12 +16,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
-/// The most rows in a batch. Larger batches cost more per row, because PostgreSQL scans an array
-/// for each subscript.
+/// The maximum number of events in a batch. Larger batches cost more per row, because PostgreSQL
+/// scans an array for each subscript.
 const MAX_ROWS: usize = 256;
-/// The most bytes in a batch. A larger event gets a batch of its own. Only one such batch runs at a
-/// time, because the database client copies the event up to three times, and `byte_budget` doesn't
-/// count those copies.
+/// The maximum size of a batch. A larger event gets a batch of its own. Only one such batch runs at
+/// a time, because the database client copies the event up to three times, and `byte_budget`
+/// doesn't count those copies.
 const MAX_BYTES: usize = MAX_KEPT_BUFFER_BYTES;
 
 /// The jobs of all sources, from which the writers take their batches.
@@ -33,7 +33,7 @@ pub struct JobQueue {
     ready: VecDeque<Arc<str>>,
     /// Whether a batch with an event above [`MAX_BYTES`] is running.
     is_storing_large: bool,
-    /// Sources that wait for that batch, because their next event is large too.
+    /// Sources that wait for the large batch to end, because their next event is large too.
     behind_large: Vec<Arc<str>>,
     quarantine: Quarantine,
     is_stopping: bool,
@@ -63,7 +63,7 @@ struct HoldTracker {
     outages: Outages,
 }
 
-/// An amount of held events.
+/// A number of held events, and their total size.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct HeldAmount {
     pub events: usize,
@@ -291,10 +291,10 @@ impl JobQueue {
         }
     }
 
-    /// Drops held jobs until they fit into their memory.
+    /// Drops held jobs until their total size is within the limit.
     ///
     /// Jobs that are quarantined go first, because they are the least likely to be stored. Then the
-    /// source with the most bytes loses its newest jobs, so that one busy source cannot displace
+    /// source with the most bytes loses its newest jobs, so that one busy source cannot crowd out
     /// the others.
     fn make_room(&mut self) {
         while self.holding.total.bytes > self.holding.max_bytes

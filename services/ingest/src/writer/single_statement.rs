@@ -35,7 +35,7 @@ pub struct SingleStatementStore {
 #[derive(Debug)]
 struct PreparedAppend {
     statement: Statement,
-    /// The days that it searches.
+    /// The days whose partitions the statement searches for duplicates.
     days: Vec<Day>,
     prepared_at: Instant,
 }

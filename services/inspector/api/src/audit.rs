@@ -38,10 +38,10 @@ pub struct AuditEvent {
     /// The client's IP address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// Finds the request in the server's log.
+    /// The id under which the server's log lists the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
-    /// For example `token.create`.
+    /// What was done, such as `token.create`.
     pub action: String,
     /// Whether the action took place.
     pub outcome: AuditOutcome,

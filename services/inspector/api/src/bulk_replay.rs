@@ -43,11 +43,11 @@ pub struct BulkReplay {
     /// Check the batch and queue nothing.
     #[serde(default)]
     pub dry_run: bool,
-    /// `cursor` of the previous response. Repeat all other members.
+    /// To continue a replay, pass the previous response's `cursor` and repeat all other members.
     pub cursor: Option<String>,
 }
 
-/// Event numbers. Both ends are included.
+/// A range of event numbers, which includes both ends.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EventRange {
@@ -60,15 +60,17 @@ pub struct EventRange {
 /// What one request of a bulk replay did, or would do.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct ReplayBatch {
-    /// The numbers that were left before this request. The first request fixes their end.
+    /// The event numbers that were still to be replayed before this request. The replay's first
+    /// request sets the end of this range.
     pub range: EventRange,
-    /// The first number that is left now.
+    /// The first event number that is still to be replayed.
     pub next_sequence: i64,
-    /// Continues the replay. Null after the last batch.
+    /// Pass this value in the next request to continue the replay. Null after the last batch.
     pub cursor: Option<String>,
     /// The result for each subscription.
     pub subscriptions: Vec<SubscriptionBatch>,
-    /// Set if nothing was queued, because a subscription is busy. Ask again in a moment.
+    /// The subscription that is still busy, if nothing was queued for that reason. Repeat the
+    /// request in a moment.
     pub waiting_for: Option<BusySubscription>,
 }
 
@@ -87,14 +89,14 @@ pub fn distinct_events(results: &[SubscriptionBatch], list: EventList) -> BTreeS
     results.iter().flat_map(list).copied().collect()
 }
 
-/// The numbers of a batch's events, by what happens to them for one subscription.
+/// The event numbers of a batch, grouped by what happens to the events for one subscription.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct SubscriptionBatch {
     /// Id of the subscription.
     pub id: SubscriptionId,
     /// Events that it gets again.
     pub queued: Vec<i64>,
-    /// Those of `queued` that it gets only because of `ignore_filter`.
+    /// The events in `queued` that it gets only because of `ignore_filter`.
     pub ignored_filter: Vec<i64>,
     /// Events that its filter excludes.
     pub filtered_out: Vec<i64>,
@@ -137,9 +139,10 @@ pub struct BusySubscription {
     pub state: SubscriptionState,
     /// Whether its receiver is failing.
     pub is_failing: bool,
-    /// Deliveries that wait for their first attempt, up to 1,000. Those of blocked keys do not count.
+    /// Deliveries that wait for their first attempt, counted up to 1,000. Deliveries that wait
+    /// behind a failing one with the same ordering key do not count.
     pub untried: i64,
-    /// New events that go before the next batch.
+    /// Number of new events that are sent before the next batch.
     pub new_events: i64,
 }
 
@@ -282,12 +285,12 @@ impl BatchResults {
     }
 }
 
-/// Numbers of replayed deliveries. Attempts before the replay do not count.
+/// Counts of replayed deliveries by their result. Attempts before the replay do not count.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct ResultCounts {
     /// The receiver has accepted them.
     pub delivered: i64,
-    /// Those of `delivered` whose first attempt failed.
+    /// How many of the `delivered` ones had a failed first attempt.
     pub delivered_on_retry: i64,
     /// An attempt has failed, and another follows.
     pub retrying: i64,

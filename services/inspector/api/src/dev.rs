@@ -14,9 +14,10 @@ pub const LISTENER_TOKEN: &str = "dev listener";
 /// The name of the administrator token that commands use in the same folder.
 pub const ADMIN_TOKEN: &str = "dev admin";
 
-/// The variable with the address of ingest on this machine, such as `http://localhost:8080`.
+/// The environment variable with the address of ingest on this machine, such as
+/// `http://localhost:8080`.
 pub const INGEST_URL: &str = "HOOKS_DEV_INGEST_URL";
-/// The variable with the address of subscribe on this machine.
+/// The environment variable with the address of subscribe on this machine.
 pub const SUBSCRIBE_URL: &str = "HOOKS_DEV_SUBSCRIBE_URL";
 
 /// How long a sign-in link is valid.
@@ -36,7 +37,7 @@ pub struct DevSettings {
 }
 
 impl DevSettings {
-    /// Reads the variables for development.
+    /// Reads the environment variables for development.
     ///
     /// Returns `None` in production, no matter what started the service. Also returns `None` if
     /// Compose lets other machines connect.

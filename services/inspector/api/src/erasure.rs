@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
 
-/// The maximum number of events in one erasure, and also of rejected requests. It is limited
-/// because deliveries of the events' sources are blocked while the erasure runs.
+/// The maximum number of events in one erasure. The same limit applies to rejected requests. It is
+/// limited because deliveries of the events' sources are blocked while the erasure runs.
 pub const MAX_EVENTS: usize = 1000;
 
 /// Names an event. Displays as `demo/2`.
@@ -31,7 +31,7 @@ impl fmt::Display for EventKey {
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ErasureQuery {
-    /// These events, at most 1,000.
+    /// A list of at most 1,000 events.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<EventKey>,
     /// The events that match this search or filter, as in the list of events.
@@ -64,7 +64,7 @@ impl fmt::Debug for ErasureQuery {
     }
 }
 
-/// One part of the events that a query selects. Events that are erased already are left out.
+/// One page of the events that a query selects. Events that are erased already are left out.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ErasurePlan {
     /// The events that this request has found.

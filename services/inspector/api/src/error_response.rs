@@ -18,9 +18,9 @@ pub struct ErrorDetail {
     /// The kind of the error.
     #[serde(deserialize_with = "deserialize_code")]
     pub code: ErrorCode,
-    /// For users. It may change, so programs decide by `code`.
+    /// An explanation for users. It may change, so programs decide by `code`.
     pub message: String,
-    /// Finds the request in the server's log.
+    /// The id under which the server's log lists the request.
     pub request_id: String,
 }
 
@@ -89,7 +89,7 @@ text_enum! {
         NoRecovery = "no_recovery",
         /// 409: the pairing was approved or denied before.
         PairingNotPending = "pairing_not_pending",
-        /// 409: the inspector's keys cannot decrypt the current secret.
+        /// 409: the inspector's encryption keys cannot decrypt the current secret.
         SecretUnreadable = "secret_unreadable",
         /// 409: the source was deleted. Creating it again needs `restore`.
         SourceDeleted = "source_deleted",

@@ -58,21 +58,22 @@ pub struct SearchQuery {
 pub struct CompletionQuery {
     /// Only from events of this source. Default: all sources except `hooks.system`.
     pub source: Option<String>,
-    /// What was typed of the current word. A completion contains it anywhere, in any case.
+    /// The part of the current word that has been typed so far. A completion can contain it
+    /// anywhere, in upper or lower case.
     pub prefix: Option<String>,
 }
 
 /// Suggestions for a word of a search.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Completions {
-    /// At most 20: types before fields, and shorter ones first.
+    /// At most 20 suggestions. Event types come before fields, and shorter ones come first.
     pub items: Vec<Completion>,
 }
 
 /// A suggestion for a word of a search.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Completion {
-    /// Replaces the word, such as `type=push` or `body.data.id`.
+    /// The text that replaces the word, such as `type=push` or `body.data.id`.
     pub text: String,
     /// Whether the text is complete, or still needs an operator.
     pub kind: CompletionKind,
@@ -207,23 +208,24 @@ pub struct DeliverySummary {
     /// event.
     #[from_row(rename = "open")]
     pub pending: i64,
-    /// How many of those follow a failed attempt.
+    /// How many of the `pending` deliveries follow a failed attempt.
     pub retrying: i64,
     /// Number of cancelled deliveries, including those of a cancelled backlog, but no replaced
     /// ones.
     pub cancelled: i64,
-    /// How many of those a script has cancelled.
+    /// How many of the `cancelled` deliveries a script has cancelled.
     pub cancelled_by_script: i64,
     /// Number of deliveries that a newer event has replaced, with `debounce`.
     pub replaced: i64,
-    /// The sequence of that event. If there are several, the lowest.
+    /// The sequence of that newer event. If there are several, the lowest.
     pub replaced_by: Option<i64>,
     /// Name of the subscription that has not received the event. If there are several, a failed one
     /// comes first.
     pub subscription: Option<String>,
-    /// Whether it has a filter that was not applied to the event, and may exclude it.
+    /// Whether that subscription has a filter that was not applied to the event, and may exclude
+    /// it.
     pub filter_unchecked: bool,
-    /// HTTP status of its last response.
+    /// HTTP status of that subscription's last response.
     pub last_status: Option<i32>,
     /// Outcome of its last attempt, as in a delivery.
     pub last_outcome: Option<LastOutcome>,
@@ -260,7 +262,7 @@ impl DeliverySummary {
         Some(name.clone())
     }
 
-    /// Whether a list with this filter includes the event.
+    /// Whether a list that is filtered by this state includes the event.
     pub fn matches(&self, filter: EventState) -> bool {
         match filter {
             EventState::Delivered => self.delivered > 0 && !self.is_undelivered(),

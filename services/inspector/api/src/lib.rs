@@ -27,5 +27,6 @@ pub use roles::{Role, TokenKind};
 /// The header of successful responses that names the [`Role`] with which the caller acts.
 pub const ROLE_HEADER: &str = "X-Hooks-Role";
 
-/// The `WWW-Authenticate` of a 403 if an administrator's token lacks the scope `admin` (RFC 6750).
+/// The `WWW-Authenticate` header of the 403 that is sent if an administrator's token lacks the
+/// scope `admin` (RFC 6750).
 pub const ADMIN_SCOPE_CHALLENGE: &str = r#"Bearer error="insufficient_scope", scope="admin""#;

@@ -34,7 +34,7 @@ text_enum! {
 pub struct Overview {
     /// When the numbers were read.
     pub at: Timestamp,
-    /// Number of sources with a log.
+    /// Number of sources in the event log.
     pub sources: i64,
     /// Number of connected listeners.
     pub listeners: i64,
@@ -43,11 +43,11 @@ pub struct Overview {
     /// Pending deliveries of all subscriptions, including events without a delivery yet. Only
     /// for administrators.
     pub pending: Option<i64>,
-    /// Seconds since the oldest event arrived that an active subscription still has to get.
+    /// The age in seconds of the oldest event that an active subscription has not received yet.
     pub lag_seconds: Option<f64>,
     /// Number of failed deliveries; 10001 means more than 10,000. Only for administrators.
     pub failed: Option<i64>,
-    /// The sources with rejected requests in the period, but at most in the last day. Only for
+    /// The sources that have rejected requests within `span`, going back at most one day. Only for
     /// administrators.
     pub rejected: Option<Vec<Rejections>>,
     /// The running and recently running processes. Only for administrators.

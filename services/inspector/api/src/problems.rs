@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// How many problems in a list get their most frequent errors added. This is limited because
-/// finding the errors of one problem reads up to 2,000 deliveries.
+/// The maximum number of problems in a list that get their most frequent errors added. This is
+/// limited because finding the errors of one problem reads up to 2,000 deliveries.
 pub const MAX_WITH_ERRORS: usize = 10;
 
 /// The parameters of `GET /api/problems`. The relay's own problems concern everything, so no
@@ -50,9 +50,10 @@ pub struct Problem {
 /// An error with which some deliveries of a subscription fail.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FrequentError {
-    /// Selects these deliveries, as the parameter `error` of a list or a retry.
+    /// Pass this id as the parameter `error` to list or retry these deliveries.
     pub id: String,
-    /// How many they are, among the newest 1,000 that were given up and as many that are retrying.
+    /// The number of deliveries with this error, counted among the newest 1,000 that were given up
+    /// and up to 1,000 that are retrying.
     pub count: i64,
     /// The status, or the kind of error in words, such as `500` or `connection refused`.
     pub cause: String,
@@ -109,7 +110,7 @@ pub struct Subject {
     pub kind: SubjectKind,
     /// Name of the source, subscription or service.
     pub name: String,
-    /// The source itself, or that of the subscription.
+    /// Name of the source. For a subscription, this is the subscription's source.
     pub source: Option<String>,
     /// Id of the subscription.
     pub subscription_id: Option<SubscriptionId>,
@@ -154,7 +155,7 @@ text_enum! {
         Disabled = "disabled",
         /// The subscription is paused. Ends when it is resumed.
         Paused = "paused",
-        /// The source, or that of the subscription, is paused. Ends when it is resumed.
+        /// The source, or the subscription's source, is paused. Ends when it is resumed.
         SourcePaused = "source_paused",
         /// The database fails on the subscription's work, as when its events are in a locked
         /// partition. Ends when a push-worker's next claim succeeds.
@@ -175,7 +176,7 @@ text_enum! {
         BackingOff = "backing_off",
         /// A certificate has expired, or will within 14 days. Ends when it is replaced.
         CertificateExpiring = "certificate_expiring",
-        /// The inspector cannot decrypt the certificates. Ends when it has their key.
+        /// The inspector cannot decrypt the certificates. Ends when it has their encryption key.
         CertificateUnreadable = "certificate_unreadable",
         /// Late deliveries keep an old signature. Ends when ingest hands over the secret.
         SignatureNotRenewed = "signature_not_renewed",

@@ -16,8 +16,8 @@ text_enum! {
 }
 
 text_enum! {
-    /// The purpose of a token. One kind cannot replace another. The view `token_rights` says what a
-    /// token may do now.
+    /// The purpose of a token. A token of one kind cannot be used in place of another kind. The
+    /// view `token_rights` says what a token may do now.
     TokenKind {
         /// Streams the events of the sources in its scopes.
         Listener = "listener",

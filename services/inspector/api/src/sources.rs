@@ -43,7 +43,7 @@ text_enum! {
 /// The `status_reason` of a managed source that hooks.yaml turns off.
 pub const TURNED_OFF: &str = "hooks.yaml has `managed_sources: false`";
 
-/// A source of hooks.yaml, of the database, or of the log.
+/// A source that is defined in hooks.yaml or the database, or that exists only in the event log.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Source {
     /// The last part of the source's URL.
@@ -58,7 +58,7 @@ pub struct Source {
     /// Why the status is `invalid`, or `deleted` although nobody deleted the source. Only
     /// administrators see it.
     pub status_reason: Option<String>,
-    /// The settings of a managed source that were set. Only administrators see them.
+    /// The explicitly set settings of a managed source. Only administrators see them.
     pub settings: Option<SourceSettings>,
     /// Until this time, an earlier secret of a managed source is valid too.
     pub previous_secret_expires_at: Option<Timestamp>,
@@ -67,8 +67,8 @@ pub struct Source {
     pub overrides_managed: bool,
     /// Whether events are stored but not delivered.
     pub paused: bool,
-    /// Set while it rejects requests that seem to be its provider's: the last verdict, such as
-    /// `bad_signature`.
+    /// Why the last request was rejected, such as `bad_signature`. Null unless the source is
+    /// rejecting requests that seem to come from its provider.
     pub rejecting: Option<String>,
     /// The preset that verifies requests, or `custom`.
     pub verifier: Option<String>,
@@ -84,8 +84,8 @@ pub struct Source {
     pub last_sequence: i64,
     /// When its newest event was received.
     pub last_received_at: Option<Timestamp>,
-    /// Sequence of the newest event that the provider has sent. Samples of `hooksctl send` and
-    /// fetched events don't count, because hooks signs them itself.
+    /// Sequence of the newest event that the provider has sent. Samples from `hooksctl send` and
+    /// recovered events don't count, because hooks signs them itself.
     pub last_provider_sequence: Option<i64>,
     /// When the event of `last_provider_sequence` was received.
     pub last_provider_received_at: Option<Timestamp>,
@@ -107,7 +107,7 @@ pub struct SourceDetail {
     pub handshakes: Vec<Handshake>,
     /// Events per minute over the last day, oldest first.
     pub rate: Vec<Point>,
-    /// Null without `recover`, and for members.
+    /// The state of the source's recovery. Null without `recover`, and for members.
     pub recovery: Option<Recovery>,
 }
 
@@ -118,7 +118,7 @@ pub struct Handshake {
     pub at: Timestamp,
     /// The kind of handshake.
     pub kind: String,
-    /// For example `answered`.
+    /// How ingest responded, such as `answered`.
     pub outcome: String,
 }
 

@@ -9,8 +9,8 @@ import { onReplaced } from "./parts.js";
 import { updateResult } from "./rows.js";
 
 const COUNTS_EVERY_MS = 15_000;
-// While the page waits for results, as after a retry, it refreshes this often during its first
-// minute.
+// While the page waits for results, as after a retry, it is *in a hurry* for its first minute and
+// refreshes this often.
 const RESULTS_EVERY_MS = 1000;
 const RESULTS_FOR_MS = 60_000;
 

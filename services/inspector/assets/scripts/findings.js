@@ -25,8 +25,8 @@ function isSearchedFor({ dataset }) {
 }
 
 /**
- * The element in which to show a finding: the slot for its group of failures if the page has one,
- * or else the slot for its cause.
+ * The element in which to show a finding: the placeholder (*slot*) for its group of failures if the
+ * page has one, or else the slot for its cause.
  * @param {HTMLElement} finding
  * @param {HTMLElement[]} slots
  */

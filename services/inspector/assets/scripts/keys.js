@@ -16,7 +16,7 @@ const pages = { o: "", e: "events", d: "events?state=failures", s: "sources", u:
 const inEvent = (selector) => find(document, `#event:not([aria-busy]) ${selector}`);
 /** @param {string} selector */
 const clickInEvent = (selector) => inEvent(selector)?.click();
-const openRow = () => find(document, ".row:has(> a[aria-current])");
+const currentRow = () => find(document, ".row:has(> a[aria-current])");
 
 /**
  * Opens the adjacent row of the list. If there is none, follows the open event's link to the older
@@ -25,9 +25,9 @@ const openRow = () => find(document, ".row:has(> a[aria-current])");
  */
 function openAdjacent(by) {
   const neighbour = `[data-key=${by > 0 ? "j" : "k"}]`;
-  const row = by > 0 ? openRow()?.nextElementSibling : openRow()?.previousElementSibling;
+  const row = by > 0 ? currentRow()?.nextElementSibling : currentRow()?.previousElementSibling;
   // A retried delivery has left its list, so start at the top.
-  const firstRow = !openRow() && find(document, "#deliveries .row");
+  const firstRow = !currentRow() && find(document, "#deliveries .row");
 
   const next = row || firstRow;
   if (next) get(next, "a").click();
@@ -46,8 +46,8 @@ function move(by) {
   links[Math.max(0, Math.min(links.length - 1, at + by))]?.focus();
 }
 
-function tick() {
-  const row = closest(document.activeElement, ".row") ?? openRow();
+function toggleRow() {
+  const row = closest(document.activeElement, ".row") ?? currentRow();
   row?.querySelector("input")?.click();
 }
 
@@ -64,7 +64,7 @@ function close() {
 }
 
 /** The id of the subscription for which the event was opened, if it was opened for one. */
-function openSubscription() {
+function subscriptionOfOpenEvent() {
   const link = find(document, "#deliveries .row > a[aria-current]", HTMLAnchorElement);
   const query = new URLSearchParams((link ?? window.location).search);
   return query.get("recipient") || query.get("subscription");
@@ -78,7 +78,7 @@ function retryOpenDelivery() {
   const result = inEvent("#result");
   if (!result) return;
 
-  const subscription = openSubscription();
+  const subscription = subscriptionOfOpenEvent();
   const buttons = all(result, "[data-retry-for]");
   if (subscription) {
     buttons.find((button) => button.dataset.retryFor === subscription)?.click();
@@ -95,7 +95,7 @@ function retry(event) {
   if (event.repeat) return;
 
   const hasTicks = () => find(document, "#deliveries .row > input:checked");
-  if (!hasTicks() && !openRow() && closest(document.activeElement, "#deliveries")) tick();
+  if (!hasTicks() && !currentRow() && closest(document.activeElement, "#deliveries")) toggleRow();
 
   if (hasTicks()) part("retry-selected").click();
   else retryOpenDelivery();
@@ -106,7 +106,7 @@ const actions = {
   "/": () => find(document, "input[type=search]")?.focus(),
   j: () => move(1),
   k: () => move(-1),
-  x: tick,
+  x: toggleRow,
   1: () => clickInEvent("[data-key='1']"),
   2: () => clickInEvent("[data-key='2']"),
   3: () => clickInEvent("[data-key='3']"),
@@ -141,5 +141,5 @@ function handleKey(event) {
   handler(event);
 }
 
-// Only signed-in users have a menu.
+// Shortcuts are only for signed-in users, whose pages have the main menu.
 if (find(document, "nav.main")) document.addEventListener("keydown", handleKey);

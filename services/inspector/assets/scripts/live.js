@@ -7,7 +7,7 @@ import { updateResult } from "./rows.js";
 import { showLocalTimes } from "./times.js";
 
 const MAX_ROWS = 200;
-// Nobody can read more new rows than this.
+// Nobody can read new rows that arrive faster than this.
 const MAX_ROWS_PER_SECOND = 10;
 // A list that is scrolled less than this counts as being at its top.
 const TOP_TOLERANCE_PX = 80;
@@ -18,7 +18,7 @@ const MAX_RECONNECT_MS = 60_000;
 // The server sends a heartbeat every 15 seconds, so this much silence means two missed heartbeats.
 const MAX_SILENCE_MS = 35_000;
 
-// Only a list that can get updates has this button.
+// The button that pauses live updates. Only a list that can get updates has it.
 const button = findPart("live-state");
 
 const isPaused = () => button?.ariaPressed !== "true";
@@ -218,8 +218,8 @@ class Follower {
 /** @type {Follower | null} */
 let follower = null;
 
-// Failures and Waiting have no stream. `counts.js` loads them again while the button is on.
-function showWaiting() {
+// The tabs Failures and Waiting have no stream. `counts.js` reloads them while the button is on.
+function showButtonState() {
   if (isPaused()) showState("Paused", false);
   else if (isDisconnected) showConnection(false);
   else showState("Live", !follower);
@@ -229,7 +229,7 @@ function follow() {
   follower?.close();
   const list = find(document, "[data-live]");
   follower = list && new Follower(list);
-  showWaiting();
+  showButtonState();
   follower?.open();
 }
 
@@ -246,7 +246,7 @@ export function showRefreshResult(failure) {
 if (button) {
   button.addEventListener("click", () => {
     button.ariaPressed = String(isPaused());
-    showWaiting();
+    showButtonState();
     follower?.open();
   });
   document.addEventListener("visibilitychange", () => follower?.open());

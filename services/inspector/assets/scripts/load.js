@@ -3,7 +3,7 @@
 
 // Without a limit, browsers would wait minutes for an inspector that is silent.
 const READ_TIMEOUT_MS = 20_000;
-// For forms and files. It is twice the inspector's own time limit for a request.
+// The limit for forms and files, which is twice the inspector's own time limit for a request.
 const LONG_TIMEOUT_MS = 60_000;
 
 /**
@@ -16,7 +16,7 @@ const LONG_TIMEOUT_MS = 60_000;
  * @typedef {object} Options
  * @property {(failure: Failure) => void} onFailure Shows the failure.
  * @property {AbortSignal} [signal] Cancels the request, which doesn't count as a failure.
- * @property {HTMLFormElement} [form] Is sent with POST.
+ * @property {HTMLFormElement} [form] The form to send with POST.
  * @property {boolean} [hasEffect] The request changes something, even if its response is lost.
  * @property {boolean} [isBackground] Not a user's action, so it doesn't extend the session.
  * @property {Record<string, string>} [headers]

@@ -1,4 +1,5 @@
-// Opens the palette with Ctrl K or ⌘ K, and shows the results of `/jump` while somebody types.
+// Opens the command palette with Ctrl K or ⌘ K, and shows the results of `/jump` while somebody
+// types.
 import { all, closest, create, find, findPart, get } from "./dom.js";
 import { LatestRequest, loadPage } from "./load.js";
 

@@ -36,7 +36,8 @@ function placeTicks(axis) {
  * @param {ParentNode} root
  */
 export function preparePlots(root) {
-  // The Tab key stops once at a plot; the arrow keys go through its slots.
+  // The Tab key stops once at a plot. The arrow keys go through its *slots*, the links that each
+  // cover one interval of time.
   for (const slot of all(root, ".slots a:not(:last-of-type)")) slot.tabIndex = -1;
   for (const axis of all(root, "[data-tick-minutes]", SVGElement)) placeTicks(axis);
 }

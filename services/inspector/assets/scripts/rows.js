@@ -1,8 +1,9 @@
-// Ticks the rows of a list, and updates their results.
+// Handles the checkboxes of a list's rows, and updates the rows' results.
 import { all, closest, get } from "./dom.js";
 
 /**
- * Takes the result from a newer copy of a row. The row itself stays ticked and keeps the focus.
+ * Updates the result of `listedRow` from `row`, a newer copy of it. The listed row stays ticked and
+ * keeps the focus.
  * @param {Element | null} listedRow
  * @param {Element} row
  */

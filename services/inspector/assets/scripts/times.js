@@ -2,8 +2,8 @@
 import { all, closest, get, required } from "./dom.js";
 
 const AGE_UPDATE_MS = 5000;
-// In seconds.
 const JUST_NOW_SECONDS = 3;
+// These units are in seconds.
 export const MINUTE = 60;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;

@@ -46,7 +46,7 @@ function close(url) {
 }
 
 /**
- * Says why an event could not be opened, and stays at the one that is shown.
+ * Says why an event could not be opened, and keeps showing the current event.
  * @param {URL} url
  * @param {import("./load.js").Failure} failure
  */

@@ -111,7 +111,7 @@ pub enum PollOutcome {
     },
 }
 
-/// Returns the token of an approved pairing, once.
+/// Returns the token of an approved pairing. Only the first poll after the approval gets it.
 pub(crate) async fn poll(
     state: &AppState,
     incoming: &IncomingRequest,
@@ -167,7 +167,7 @@ async fn issue_token(
         ));
     }
 
-    // Of concurrent polls, only one gets the token.
+    // If several polls run concurrently, only one gets the token.
     if !store::pairings::finish(db, pairing.id).await? {
         return Err(already_fetched());
     }

@@ -15,11 +15,11 @@ use uuid::Uuid;
 
 /// How long a browser stays known. Browsers keep no cookie for longer.
 const LIFETIME: Duration = Duration::from_secs(400 * 86_400);
-/// The most browsers that are remembered for a user. Each cookie allows more password guesses, so
-/// somebody who once knew the password must not be able to collect many.
+/// The maximum number of browsers that are remembered for a user. Each cookie allows more password
+/// guesses, so somebody who once knew the password must not be able to collect many.
 const MAX_PER_USER: i64 = 20;
-/// How many cookies of one request are looked up. Each costs a query, and few people have more
-/// accounts.
+/// The maximum number of cookies that are looked up for one request. Each costs a query, and few
+/// people have more accounts.
 const MAX_LOOKUPS: usize = 5;
 const COOKIE_PREFIX: &str = "browser_";
 

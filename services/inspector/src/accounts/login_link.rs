@@ -1,4 +1,5 @@
-//! Signs in with a link of `hooksctl dev`. Such links only work on the machine that runs `dev`.
+//! Signs in with a link that `hooksctl dev` has issued. Such links only work on the machine that
+//! runs `dev`.
 
 use super::session::{self, SignedIn};
 use super::{password, rate_limit, signup, store};

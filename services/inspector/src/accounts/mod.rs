@@ -27,7 +27,7 @@ use hooks_core::secrets::token;
 use hooks_inspector_api::accounts::Token;
 use rand::RngCore;
 
-/// The name of the session cookie, after the reserved prefix.
+/// The name of the session cookie, without the prefix `hooks_` that all our cookies get.
 pub const SESSION_COOKIE: &str = "session";
 
 /// 32 random bytes as text, for session secrets and device codes.

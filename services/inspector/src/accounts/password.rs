@@ -27,9 +27,9 @@ const MIN_LOCAL_PART_BYTES: usize = 3;
 /// users.
 #[derive(Debug, Clone, Copy)]
 pub enum Requester {
-    /// Has proved nothing yet.
+    /// A client that has not proved who it is.
     Unauthenticated,
-    /// Has a session, a token, an invite, or the cookie of a known browser.
+    /// A client with a session, a token, an invite, or the cookie of a known browser.
     Known,
 }
 
@@ -77,7 +77,8 @@ fn verify_blocking(password: &str, stored_hash: Option<&str>) -> bool {
 }
 
 impl Hasher {
-    /// Hashes a new password. Only for known requesters.
+    /// Hashes a new password. It uses the queue of [`Requester::Known`], so don't call it for
+    /// unauthenticated clients.
     pub async fn hash(&self, password: &str) -> Result<String, Error> {
         let password = password.to_owned();
         self.off_thread(Requester::Known, move || hash_blocking(&password))

@@ -151,8 +151,8 @@ fn key(limit: RateLimit, subject: &str) -> String {
     format!("{}:{}", limit.name, hex::encode(&digest[..16]))
 }
 
-/// The key for an address. An IPv6 /64 network counts as one address, because a single household
-/// gets a whole /64.
+/// The subject under which an IP address is rate-limited. An IPv6 /64 network counts as one
+/// address, because a single household gets a whole /64.
 pub fn address_key(address: Option<IpAddr>) -> String {
     match address {
         Some(IpAddr::V6(v6)) => {

@@ -45,8 +45,8 @@ fn parse_cookie(cookie: &str) -> Option<(Uuid, &str)> {
     Some((id.parse().ok()?, secret))
 }
 
-/// Identifies the user of a cookie. Anonymous if the cookie is invalid or expired, or if the user
-/// is deactivated.
+/// Identifies the user of a cookie. The caller is anonymous if the cookie is invalid or expired, or
+/// if the user is deactivated.
 pub(crate) async fn resume(
     state: &AppState,
     incoming: &IncomingRequest,
@@ -92,7 +92,7 @@ pub(crate) async fn resume(
     })
 }
 
-/// Builds the `Set-Cookie` header of a session that was just created or extended.
+/// Builds the `Set-Cookie` header for a session that was just created or extended.
 fn session_cookie(state: &AppState, incoming: &IncomingRequest, value: &str) -> String {
     let max_age = state.config.inspector.session_ttl.as_secs();
     let is_secure = incoming.secure_cookies(state);
@@ -209,7 +209,7 @@ async fn record_rejection(
 ) -> Result<(), Error> {
     let entry = AuditEntry::new(
         AuditAction::SessionCreate,
-        format!("account:{}", loggable(account)),
+        format!("account:{}", loggable_email(account)),
     )
     .rejected()
     .details(serde_json::json!({ "reason": reason }));
@@ -219,7 +219,7 @@ async fn record_rejection(
 /// The entered email address as the audit log may show it.
 ///
 /// Users sometimes type their password as the address. Such text must not reach the audit log.
-fn loggable(account: &str) -> String {
+fn loggable_email(account: &str) -> String {
     if !account.contains('@') || account.len() > MAX_EMAIL_BYTES {
         return "(not an address)".to_owned();
     }

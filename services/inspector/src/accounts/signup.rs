@@ -93,7 +93,7 @@ pub(crate) async fn sign_up(
     let db = state.connection().await?;
     transaction(&db, async {
         // Check again under the lock, because another sign-up may have used the invite meanwhile.
-        let invite = require_usable(store::invites::claim(&db, invite.id).await?)?;
+        let invite = require_usable(store::invites::lock(&db, invite.id).await?)?;
         let user = join(&db, incoming, &invite, signup.email, signup.name, &hash).await?;
         user.ok_or_else(|| {
             Error::conflict(

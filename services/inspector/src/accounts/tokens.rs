@@ -138,8 +138,8 @@ async fn create(
     })
 }
 
-/// Revokes a token and ends its open streams. With `owner`, only a token of that user. False if
-/// there was nothing to revoke.
+/// Revokes a token and ends its open streams. If `owner` is given, the token must belong to that
+/// user. Returns false if there was nothing to revoke.
 pub(crate) async fn revoke(
     context: &RequestContext,
     id: Uuid,
@@ -187,7 +187,7 @@ pub fn check_user_sources(sources: &[String]) -> Result<(), Error> {
     Ok(())
 }
 
-/// [`credential_in_body`] for the sources of a user. Empty for an administrator.
+/// Applies [`credential_in_body`] to a user's sources. Returns none for an administrator.
 pub fn credential_in_body_for(
     context: &RequestContext,
     role: Role,

@@ -17,7 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use url::Url;
 
-/// Much shorter than the 30 seconds between evaluations, so that requests never pile up.
+/// The time limit for a heartbeat. It is much shorter than the 30 seconds between evaluations, so
+/// that requests never pile up.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a heartbeat was not sent or has failed. No variant may contain the URL, which is a secret.

@@ -1,5 +1,6 @@
-//! Compares the current problems with the stored incidents, and decides which incidents open, are
-//! announced again or end. This is a pure function, which reads neither a clock nor the database.
+//! Compares the current problems (*assessments*, which the rules in `problems` return) with the
+//! stored incidents, and decides which incidents open, are announced again or end. This is a pure
+//! function, which reads neither a clock nor the database.
 
 use super::kinds::{Alerting, USUAL_DELAY, describe};
 use crate::problems::relay::INGEST;
@@ -45,7 +46,7 @@ text_enum! {
 #[derive(Debug, Clone, PartialEq, Serialize, FromRow)]
 pub struct Incident {
     pub kind: ProblemKind,
-    /// The id of a subscription, or the name of anything else.
+    /// What has the problem: a subscription's id, or the name of a source or a part of the relay.
     pub subject: String,
     pub subject_kind: SubjectKind,
     pub name: String,
@@ -54,22 +55,28 @@ pub struct Incident {
     pub severity: Severity,
     pub since: Timestamp,
     pub opened_at: Option<Timestamp>,
+    /// When the rules stopped finding the problem. None while they find it.
     pub absent_since: Option<Timestamp>,
-    /// The delivery that was last the problem's example. Its state tells how the problem has ended.
+    /// The delivery that the problem last named as an example. Its state tells how the problem has
+    /// ended.
     pub delivery_id: Option<DeliveryId>,
     /// The reason to give if the rules no longer find the problem. None if the problem may still
     /// exist, which keeps the incident from ending.
     pub reason: Option<EndReason>,
     /// When its problem has ended, if that is known more exactly than from `absent_since`.
     pub ended_at: Option<Timestamp>,
-    /// When it was last announced. None until it opens.
+    /// When the incident was last announced. None if it has not opened yet.
     pub announced_at: Option<Timestamp>,
-    /// The size against which growth is measured: the announced size, or a smaller one that lasted.
+    /// The number of affected events against which growth is measured. It is the number that was
+    /// last announced, or a smaller one to which the problem has shrunk for a while.
     pub size: Option<i64>,
+    /// When the problem became [`GROWTH_FACTOR`] times larger than `size`, if it still is.
     pub grown_since: Option<Timestamp>,
+    /// When the problem shrank to half of `size` or less, if it is still that small.
     pub shrunk_since: Option<Timestamp>,
     /// The status or the kind of error that was last announced.
     pub cause: Option<Cause>,
+    /// When the problem's cause began to differ from `cause`, if it still does.
     pub other_cause_since: Option<Timestamp>,
 }
 
@@ -106,7 +113,7 @@ pub enum Change {
 pub struct Update<'a> {
     pub change: Change,
     pub incident: Incident,
-    /// The problem that the alert describes. Set if the incident opens or is announced again.
+    /// The problem that the alert describes, if the incident opens or is announced again.
     pub assessment: Option<&'a Assessment>,
 }
 
@@ -160,7 +167,7 @@ pub fn step<'a>(
     incidents: &[Incident],
     now: OffsetDateTime,
 ) -> Vec<Update<'a>> {
-    let found = strongest(assessments);
+    let found = strongest_assessments(assessments);
     let present = |kind: ProblemKind, subject: &str| {
         let assessment = *found.get(&(kind, subject))?;
         (assessment.presence == Presence::Present).then_some(assessment)
@@ -204,7 +211,7 @@ pub fn step<'a>(
 
 /// The errors and warnings, one for each kind and subject. If there are several, the most definite
 /// [`Presence`] wins, and then the highest severity.
-fn strongest(assessments: &[Assessment]) -> BTreeMap<IncidentKey<'_>, &Assessment> {
+fn strongest_assessments(assessments: &[Assessment]) -> BTreeMap<IncidentKey<'_>, &Assessment> {
     let rank = |assessment: &Assessment| (assessment.presence, assessment.problem.severity);
 
     let mut found = BTreeMap::new();

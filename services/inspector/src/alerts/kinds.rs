@@ -8,7 +8,7 @@ use time::Duration;
 /// How long most problems must last before they alert: longer than a restart or a deployment.
 pub const USUAL_DELAY: Duration = Duration::minutes(5);
 const SOON: Alerting = Alerting::After(USUAL_DELAY);
-/// For states that are normal while somebody works on the relay or on a receiver.
+/// The longer delay, for states that are normal while somebody works on the relay or on a receiver.
 const LATER: Alerting = Alerting::After(Duration::HOUR);
 
 /// How an error or a warning is announced.

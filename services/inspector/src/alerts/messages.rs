@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use time::{Duration, OffsetDateTime};
 
-/// How many incidents an alert's text names. If more incidents of one kind change in the same way,
-/// that is a *flood*, and they share one alert.
+/// The maximum number of incidents that an alert's text names. If more incidents of one kind change
+/// in the same way, that is a *flood*, and they share one alert.
 const MAX_NAMED: usize = 10;
-/// How many incidents the alert for a flood lists in its data. With this many, a script can write a
-/// kilobyte for each and still stay within its limit of 1 MiB.
+/// The maximum number of incidents in the data of a flood's alert. With this many, a subscription's
+/// script can write a kilobyte for each and still stay within its limit of 1 MiB.
 const MAX_LISTED: usize = 1000;
-/// How many events an evaluation stores for one kind of problem and change. There is a limit
-/// because other system events wait meanwhile. The next evaluation stores the rest.
+/// The maximum number of events that an evaluation stores for one kind of problem and change. There
+/// is a limit because other system events wait meanwhile. The next evaluation stores the rest.
 const MAX_EVENTS_PER_TYPE: usize = 200;
 
 /// Changes to incidents, and the event that announces them. Either both are stored, or neither.
@@ -73,7 +73,7 @@ pub fn reports(
 
         for batch in updates.chunks(size).take(MAX_EVENTS_PER_TYPE) {
             let mut report = IncidentReport {
-                event: event_type.and_then(|kind| event(kind, batch, remaining_work, now)),
+                event: event_type.and_then(|kind| build_event(kind, batch, remaining_work, now)),
                 ..IncidentReport::default()
             };
             let incidents = batch.iter().map(|update| update.incident.clone()).collect();
@@ -98,7 +98,7 @@ fn event_type(alerting: Alerting, change: Change) -> Option<&'static str> {
 }
 
 /// Builds one event for updates that all have the same change and the same kind of problem.
-fn event(
+fn build_event(
     event_type: &'static str,
     updates: &[Update<'_>],
     remaining_work: RemainingWork<'_>,
@@ -127,7 +127,7 @@ fn event(
         Change::Save | Change::Open | Change::Forget => {}
     }
 
-    let text = text(first, remaining_work);
+    let text = incident_text(first, remaining_work);
     let mut subject = String::new();
     if updates.len() == 1 {
         subject.clone_from(&first.incident.subject);
@@ -172,7 +172,7 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
 }
 
 /// The text about one incident.
-fn text(update: &Update<'_>, remaining_work: RemainingWork<'_>) -> String {
+fn incident_text(update: &Update<'_>, remaining_work: RemainingWork<'_>) -> String {
     let incident = &update.incident;
     if let Change::Close(reason) = update.change {
         return wording::ended(incident, reason, remaining_work(incident));
@@ -191,11 +191,14 @@ fn text(update: &Update<'_>, remaining_work: RemainingWork<'_>) -> String {
 /// The text for a flood. It names the subjects, and gives the first one's text as an `example`.
 fn flood_text(updates: &[Update<'_>], example: &str) -> String {
     let names = updates.iter().map(|update| update.incident.name.clone());
-    format!("This concerns {}. For example: {example}", first_few(names))
+    format!(
+        "This concerns {}. For example: {example}",
+        join_names(names)
+    )
 }
 
 /// Joins the first names, and counts the others.
-fn first_few(names: impl ExactSizeIterator<Item = String>) -> String {
+fn join_names(names: impl ExactSizeIterator<Item = String>) -> String {
     let others = names.len().saturating_sub(MAX_NAMED);
     let named = Vec::from_iter(names.take(MAX_NAMED)).join(", ");
     if others == 0 {
@@ -204,8 +207,8 @@ fn first_few(names: impl ExactSizeIterator<Item = String>) -> String {
     format!("{named} and {others} more")
 }
 
-/// A daily reminder of the open incidents. None until the oldest has been open for a day, and
-/// within a day of the last reminder.
+/// Builds the daily reminder of the open incidents. Returns None if no incident has been open for a
+/// day, or if the last reminder is less than a day old.
 pub fn reminder(
     incidents: &[Incident],
     reminded_at: Option<OffsetDateTime>,
@@ -240,7 +243,7 @@ pub fn reminder(
         "{} {} still open: {}. Run `hooksctl status` to see what to do.",
         counted(count, "alert"),
         are(count),
-        first_few(names)
+        join_names(names)
     );
 
     let event = AlertEvent {

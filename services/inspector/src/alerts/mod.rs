@@ -1,9 +1,9 @@
 //! Raises an alert for every problem that lasts, and another for its end (ADR 54).
 //!
 //! Twice a minute, one replica of the inspector runs an *evaluation*, which applies the rules of
-//! `problems`. `step` compares the resulting assessments with the stored incidents, `messages`
-//! turns the changes into events, and `store` writes both in one statement. `heartbeat` then tells
-//! an outside service that alerts can still arrive.
+//! `problems`. `incidents` compares the problems that they find with the stored incidents,
+//! `messages` turns the changes into events, and `store` writes both in one statement. `heartbeat`
+//! then tells an outside service that alerts can still arrive.
 
 mod heartbeat;
 mod incidents;
@@ -120,7 +120,7 @@ fn remaining_work(state: &AppState, survey: &Survey, incident: &Incident) -> Opt
 /// affects. Such causes are a paused source and a missing push-worker.
 fn merge_common_causes(assessments: &mut Vec<Assessment>) {
     // Drop most problems of `hooks.system` and its subscriptions. Alerts about them would only add
-    // to the backlog of the subscription in trouble, and to that of the others.
+    // to the backlogs of those subscriptions, including the one in trouble.
     assessments.retain(|assessment| {
         assessment.problem.subject.source.as_deref() != Some(SYSTEM_SOURCE)
             || assessment.problem.kind == ProblemKind::AlertsUndelivered

@@ -1,11 +1,11 @@
 //! The texts of alerts that need nothing but their subject's name.
 //!
-//! A rule that has numbers to report writes its own text, with
+//! A rule in `problems` that has numbers to report writes its own text, with
 //! [`crate::problems::draft::Draft::alert`].
 
 use super::incidents::{EndReason, Incident, Repeat};
 use super::kinds::describe;
-use crate::problems::draft::{period, span};
+use crate::problems::draft::{duration_text, period};
 use crate::problems::relay::WORKER;
 use hooks_inspector_api::problems::{ProblemKind, Severity, SubjectKind};
 use hooks_inspector_api::shell::name_or_id;
@@ -65,7 +65,7 @@ pub fn opened(incident: &Incident) -> String {
         }
         kind => format!(
             "There is a problem with {}: {} Run `hooksctl status` to see what to do.",
-            subject(incident),
+            subject_text(incident),
             describe(kind).sentence
         ),
     }
@@ -80,10 +80,10 @@ pub fn repeated(why: Repeat) -> &'static str {
     }
 }
 
-/// The text of the alert that ends an incident. It reads as a recovery only after a real repair.
+/// The text of the alert that ends an incident. It reports a success only after a real repair.
 pub fn ended(incident: &Incident, reason: EndReason, remaining_work: Option<String>) -> String {
     let outcome = match reason {
-        EndReason::Repaired => return recovery(incident, remaining_work),
+        EndReason::Repaired => return repair_text(incident, remaining_work),
         EndReason::Cancelled => {
             "is closed without a repair, because deliveries were cancelled. Replay their events if \
              you still need them"
@@ -100,12 +100,12 @@ pub fn ended(incident: &Incident, reason: EndReason, remaining_work: Option<Stri
     let sentence = describe(incident.kind).sentence;
     format!(
         "The alert about {} {outcome}. The alert was: {sentence}",
-        subject(incident)
+        subject_text(incident)
     )
 }
 
-/// Such as `subscription shop`, or `ingest`.
-fn subject(incident: &Incident) -> String {
+/// Names what has the problem, such as `subscription shop` or `ingest`.
+fn subject_text(incident: &Incident) -> String {
     match incident.subject_kind {
         SubjectKind::Relay => incident.name.clone(),
         kind => format!("{kind} {}", incident.name),
@@ -113,24 +113,25 @@ fn subject(incident: &Incident) -> String {
 }
 
 /// What works again, what is left to do, and how long the problem has lasted.
-fn recovery(incident: &Incident, remaining_work: Option<String>) -> String {
-    let mut sentences = vec![repaired(incident)];
+fn repair_text(incident: &Incident, remaining_work: Option<String>) -> String {
+    let mut sentences = vec![repair_sentence(incident)];
     sentences.extend(remaining_work);
 
     if let Some(until) = incident.until() {
         let (since, until) = (incident.since.0, until.0);
         sentences.push(format!(
             "The problem lasted {}, from {}.",
-            span(until - since),
+            duration_text(until - since),
             period(since, until)
         ));
     }
     sentences.join(" ")
 }
 
-/// The first sentence of a recovery. Many problems also end when a setting is removed or nothing is
-/// left to send, so their sentences say only that the problem is gone, not that anything succeeded.
-fn repaired(incident: &Incident) -> String {
+/// The first sentence of the alert for a repair. Many problems also end when a setting is removed
+/// or nothing is left to send, so their sentences say only that the problem is gone, not that
+/// anything succeeded.
+fn repair_sentence(incident: &Incident) -> String {
     let name = &incident.name;
     let was_outage = incident.severity == Severity::Error;
 
@@ -188,6 +189,6 @@ fn repaired(incident: &Incident) -> String {
         }
         ProblemKind::MaintenanceOverdue => "Maintenance has completed again.".to_owned(),
         ProblemKind::DatabaseRestored => "The restored database has been reviewed.".to_owned(),
-        _ => format!("The problem of {} is over.", subject(incident)),
+        _ => format!("The problem of {} is over.", subject_text(incident)),
     }
 }

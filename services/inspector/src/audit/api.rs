@@ -19,7 +19,7 @@ const BATCH_SIZE: i64 = 500;
 
 /// Splits a subject of the form `<type>:<id>`. Subscriptions and deliveries may be stored as a bare
 /// id, whose prefix then gives the type.
-fn target(subject: &str) -> (String, String) {
+fn split_subject(subject: &str) -> (String, String) {
     let (kind, id) = match subject.split_once(':') {
         Some((kind, id)) => (kind, id),
         None if subject.starts_with("sub_") => ("subscription", subject),
@@ -31,7 +31,7 @@ fn target(subject: &str) -> (String, String) {
 
 impl From<AuditRow> for AuditEvent {
     fn from(row: AuditRow) -> Self {
-        let (target_type, target_id) = target(&row.subject);
+        let (target_type, target_id) = split_subject(&row.subject);
         Self {
             id: row.id.to_string(),
             at: Timestamp(row.at),
@@ -270,7 +270,10 @@ mod tests {
 
     #[test]
     fn target_is_split_into_type_and_id() {
-        assert_eq!(target("token:1"), ("token".into(), "1".into()));
-        assert_eq!(target("sub_1"), ("subscription".into(), "sub_1".into()));
+        assert_eq!(split_subject("token:1"), ("token".into(), "1".into()));
+        assert_eq!(
+            split_subject("sub_1"),
+            ("subscription".into(), "sub_1".into())
+        );
     }
 }

@@ -97,8 +97,7 @@ fn filters(context: &RequestContext) -> Markup {
     } }
 }
 
-/// The ids in an entry that the page shows as names: those of the actor, the target and the
-/// subscription.
+/// The ids of an entry's actor, target and subscription, which the page replaces with names.
 fn named_ids(event: &AuditEvent) -> impl Iterator<Item = &str> {
     [event.actor.as_str(), event.target_id.as_str()]
         .into_iter()
@@ -265,7 +264,7 @@ fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
     html! { a href=(path) { (label) } }
 }
 
-/// The details that the sentence does not say already.
+/// The details of an entry, except for those that its sentence already contains.
 fn details(event: &AuditEvent, target_name: Option<&str>) -> Vec<(String, String)> {
     let Some(Value::Object(members)) = &event.metadata else {
         return Vec::new();

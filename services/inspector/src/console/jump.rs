@@ -20,11 +20,11 @@ use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
 use maud::{Markup, html};
 
-/// How many results of one kind are shown.
+/// The maximum number of results of one kind, such as sources.
 const MAX_RESULTS: usize = 5;
-/// How many sections of the guide are shown.
+/// The maximum number of results from the guide.
 const MAX_SECTIONS: usize = 3;
-/// The longest text that is looked up, in characters. The event search box has the same limit.
+/// The maximum length of the typed text, in characters. The event search box has the same limit.
 const MAX_TEXT_CHARS: usize = 1_000;
 
 /// A link in the list of results.
@@ -103,7 +103,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, "Jump to", form, results))
 }
 
-/// The text with the first occurrence of what was typed in bold.
+/// Renders `text` with the first occurrence of `typed` in bold.
 fn emphasize(text: &str, typed: &str) -> Markup {
     let Some(start) = text.to_ascii_lowercase().find(&typed.to_ascii_lowercase()) else {
         return html! { (text) };

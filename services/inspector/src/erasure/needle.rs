@@ -13,10 +13,11 @@ use std::ops::RangeInclusive;
 
 /// The allowed length of the text, in characters. A shorter text would match nearly every event.
 const LENGTH: RangeInclusive<usize> = 3..=1000;
-/// How often each encoding is removed. A URL in JSON in a JSON string in a form needs three rounds.
+/// How many times the search removes each encoding. A URL in JSON in a JSON string in a form needs
+/// three rounds.
 const ROUNDS: usize = 3;
-/// How deeply nested tokens are decoded. For example, Apple's notification is a token that contains
-/// another token for its transaction.
+/// The maximum depth to which nested tokens are decoded. For example, Apple's notification is a
+/// token that contains another token for its transaction.
 const TOKEN_LEVELS: usize = 2;
 /// The first bytes of gzip (RFC 1952).
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
@@ -154,7 +155,7 @@ fn body_text(headers: &[Header], body: &Bytes) -> Option<Bytes> {
     Some(format.text(&body))
 }
 
-/// Reads bytes as UTF-8, and those that are invalid in it as Latin-1.
+/// Reads bytes as UTF-8, and any invalid bytes as Latin-1.
 fn as_text(bytes: &[u8]) -> Cow<'_, str> {
     if let Ok(text) = std::str::from_utf8(bytes) {
         return text.into();

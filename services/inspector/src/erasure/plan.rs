@@ -17,7 +17,8 @@ use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
 use hooks_inspector_api::events::SearchQuery;
 use std::collections::BTreeMap;
 
-/// How much of an unknown source's name an error repeats. No valid name is longer.
+/// An error quotes at most this many characters of an unknown source's name. No valid name is
+/// longer.
 const MAX_QUOTED_CHARS: usize = 64;
 
 /// Finds the next page of the events that a query selects.

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 /// How long one API request may scan. The scan occupies a pooled connection for that time.
 const SCAN_TIME: Duration = Duration::from_secs(3);
 
-/// A source, and the sequence up to which it has been scanned. Sources whose names sort before it
-/// are done.
+/// A source, and the sequence up to which it has been scanned. Sources whose names sort before this
+/// source's name are done.
 type ScanPosition = (String, i64);
 /// The source name in a [`ScanPosition`] while rejected requests are scanned. The position's number
 /// is then a request's id. The empty name sorts before every source.

@@ -6,8 +6,8 @@ use hooks_filter::{Document, EventParts, SampleEvent};
 /// How many of the newest events are sampled for hints, in addition to the newest of each type.
 pub const NEWEST_SAMPLES: usize = 20;
 
-/// Turns an event into a sample for hints. Credentials in its path and headers are masked, and
-/// `is_credential` identifies those in its body.
+/// Turns an event into a sample for hints. Credentials in its path and headers are masked, and the
+/// sample's `is_credential` recognizes the fields of its body that hold one.
 pub fn sample(schemes: &Schemes, source: &str, event: &EventParts<'_>) -> SampleEvent {
     let locations = schemes.locations(source);
     let document = Document::event(&EventParts {

@@ -43,7 +43,7 @@ impl StreamPosition {
         }
     }
 
-    /// Records that an event was seen. False if it had been seen before.
+    /// Records that an event was seen. Returns false if it had been seen before.
     pub fn advance(&mut self, source: &str, sequence: i64) -> bool {
         match self.seen.get_mut(source) {
             Some(seen) if *seen >= sequence => false,

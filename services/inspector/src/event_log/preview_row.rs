@@ -1,11 +1,11 @@
-//! An event as a preview lists it.
+//! An event as a row in the preview of a filter, which lists the events that match.
 
 use super::schemes::Schemes;
 use super::store::events::ListPosition;
 use super::titles::Title;
 use hooks_core::event::Event;
 
-/// An event with its title.
+/// An event's position in the list, and its title.
 #[derive(Debug, Clone)]
 pub struct PreviewRow {
     pub event: ListPosition,

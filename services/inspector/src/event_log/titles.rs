@@ -21,7 +21,7 @@ use time::Date;
 /// most. For comparison, GitHub's event for a pull request has 30 KiB.
 const MAX_BODY_BYTES: usize = 128 * 1024;
 
-/// The title of an event.
+/// An event in one line: what has happened, and to what.
 #[derive(Debug, Clone)]
 pub struct Title {
     /// The type and the action, such as `pull_request opened`.

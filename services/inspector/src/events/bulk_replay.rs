@@ -25,10 +25,10 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use std::time::Instant;
 
-/// The most deliveries in a batch, so that a replay to many subscriptions doesn't time out.
+/// The maximum number of deliveries in a batch, so that a replay to many subscriptions doesn't time
+/// out.
 const BATCH_DELIVERIES: usize = 10_000;
-/// The next batch waits while more deliveries than this await their first attempt at a
-/// subscription.
+/// The next batch waits while a subscription has more untried deliveries than this.
 const MAX_UNTRIED: i64 = 50;
 
 /// The progress of a replay, which the client sends back with its next request. It needs no
@@ -321,7 +321,7 @@ struct Scan {
 }
 
 impl Scan {
-    /// The events with the filter and the key of one recipient applied.
+    /// The events for one recipient, each with the result of its filter and its ordering key.
     fn candidates_of(&self, recipient_index: usize) -> Vec<ReplayCandidate> {
         self.events
             .iter()
@@ -332,7 +332,7 @@ impl Scan {
 
 struct SelectedEvent {
     row: EventRow,
-    /// One for each recipient.
+    /// The event as a candidate for each recipient, in the order of the recipients.
     candidates: Vec<ReplayCandidate>,
 }
 
@@ -393,8 +393,8 @@ async fn read(
     Ok(scan)
 }
 
-/// Applies the search, and the recipients' filters and keys. If time runs out, the batch ends
-/// early, before `last`.
+/// Applies the search, and the recipients' filters and ordering keys. If time runs out, the batch
+/// ends early, before `last`.
 fn select(filter: &EventFilter, recipients: &[Recipient], hits: &[SearchHit], last: i64) -> Scan {
     let started_at = Instant::now();
     let mut events = Vec::new();

@@ -1,5 +1,5 @@
-//! Follows the event log for live streams, such as those of open pages. One reader per process
-//! serves all of them, and reads nothing while none is open.
+//! Follows the event log for the streams that send new events to open pages and API clients. One
+//! reader per process serves all streams, and reads nothing while none is open.
 
 use crate::event_log::store::events::{self, EventRow};
 use crate::sources::store::sources::{self, SourceHead};
@@ -34,8 +34,8 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 pub enum LiveUpdate {
     /// A new event, and when the statement that read it began.
     Event(Arc<EventRow>, Instant),
-    /// The position of a source moves from `from` to `last` without single events: either too many
-    /// arrived at once, or the log lost its newest events in a failover.
+    /// The position of a source moves from `from` to `last` without sending the events in between:
+    /// either too many arrived at once, or the log lost its newest events in a failover.
     Jump {
         source: String,
         from: i64,
@@ -43,7 +43,7 @@ pub enum LiveUpdate {
     },
 }
 
-/// The hub to which live pages subscribe.
+/// Broadcasts new events to all open streams of this process.
 #[derive(Debug, Clone)]
 pub struct EventFeed {
     updates: broadcast::Sender<LiveUpdate>,
@@ -61,8 +61,8 @@ impl Default for EventFeed {
 }
 
 impl EventFeed {
-    /// Subscribes to updates and returns the current heads. No event is lost between the two, but
-    /// some may be reported twice.
+    /// Subscribes to updates and returns the current heads. No event is lost between those two
+    /// steps, but some may be reported twice.
     pub async fn join(
         &self,
         pool: &Pool,
@@ -72,8 +72,8 @@ impl EventFeed {
         Ok((receiver, heads))
     }
 
-    /// Follows the log until shutdown. Without LISTEN, it only polls, which is slower. Passes hints
-    /// about managed sources on to `sources`.
+    /// Follows the log until shutdown. Without LISTEN, it only polls, which is slower. Passes
+    /// notifications about changes of managed sources on to `sources`.
     pub async fn run(
         self,
         pool: Pool,

@@ -33,9 +33,9 @@ use std::sync::Arc;
 use std::time::Instant;
 use time::{Date, Duration, OffsetDateTime};
 
-/// A filtered page ends after this many rows were read, even if it is not full.
+/// A filtered page ends once this many rows have been read, even if it is not full.
 pub const SCAN_LIMIT: usize = 2_000;
-/// Large and compressed bodies take long, so a filtered page also ends after this time.
+/// Searching large and compressed bodies is slow, so a filtered page also ends after this time.
 const SCAN_TIME: std::time::Duration = std::time::Duration::from_secs(3);
 /// How many rows a filtered page reads at a time.
 const BATCH_ROWS: i64 = 200;
@@ -50,7 +50,7 @@ pub struct EventFilter {
     pub from: Option<OffsetDateTime>,
     pub until: Option<OffsetDateTime>,
     pub search: Search,
-    /// Names the credentials that the search must not see.
+    /// The sources' schemes, which locate the credentials that the search must not see.
     pub schemes: Arc<Schemes>,
     /// Only events for this subscription. `state` then refers to it alone.
     pub subscription: Option<SubscriptionId>,
@@ -96,7 +96,7 @@ impl EventFilter {
         self.state.is_some() || self.subscription.is_some()
     }
 
-    /// Reads the chosen subscription. One that the caller may not see is not found.
+    /// Reads the chosen subscription. Fails with "not found" if the caller may not see it.
     pub async fn find_subscription(
         &self,
         db: &Connection,
@@ -247,9 +247,9 @@ pub(crate) async fn older(
 const FIRST_PERIOD: Duration = Duration::MINUTE;
 /// The factor by which the period then grows or shrinks.
 const GROWTH: i32 = 8;
-/// How many periods [`newer`] reads at most.
+/// The maximum number of periods that [`newer`] reads.
 const MAX_PERIODS: usize = 20;
-/// How many events [`newer`] reads of one period.
+/// The maximum number of events that [`newer`] reads from one period.
 const MAX_PERIOD_EVENTS: usize = 100;
 
 /// The next newer event in the list that `filter` describes. None if there is none, or none nearby.
@@ -439,7 +439,7 @@ impl PageReader<'_> {
         ranges.retain(|range| range.after < range.last);
     }
 
-    /// The source and sequence of the newest events that the index cannot exclude.
+    /// The source and sequence of the newest events that the search index cannot rule out.
     async fn candidates(
         &self,
         day: Day,

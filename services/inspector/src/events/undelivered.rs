@@ -3,8 +3,8 @@
 //!
 //! The tab *Failures* has the deliveries that were given up or wait for a retry. The tab *Waiting*
 //! has the deliveries that wait for their first attempt or behind their ordering key, and the
-//! backlog after each subscription's cursor. Both read a limited number of deliveries, and filter
-//! them here.
+//! backlog after each subscription's cursor. For both tabs, this module reads a limited number of
+//! deliveries and then filters them.
 
 use super::api::{cursor_key, parse_cursor_key};
 use super::{EventFilter, list, search_among};
@@ -25,7 +25,7 @@ use std::collections::{HashMap, HashSet};
 pub struct UndeliveredEntry {
     pub event: ListPosition,
     pub subscription_id: SubscriptionId,
-    /// None for an event of the backlog, which has no delivery yet.
+    /// The event's delivery. None for an event in the backlog, which has no delivery yet.
     pub delivery_id: Option<DeliveryId>,
     pub is_retrying: bool,
 }
@@ -96,9 +96,9 @@ impl UndeliveredEntries {
     }
 }
 
-/// Selects one part of the failures, of up to [`MAX_COUNTED`] given-up and as many open deliveries.
-/// No index sorts failures by their events, so the tab Failures reads one part at a time and sorts
-/// it.
+/// Selects one part of the failures: up to [`MAX_COUNTED`] given-up deliveries, and as many open
+/// ones. No index sorts failures by their events, so the tab Failures reads one part at a time and
+/// sorts it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct FailuresPart {
     /// Selects the failed deliveries whose id is lower than this.
@@ -182,7 +182,8 @@ impl<'a> UndeliveredScope<'a> {
         Ok((entries, has_more.then_some(next_part)))
     }
 
-    /// Reads the open deliveries that do not wait for a retry, from the filter's position on.
+    /// Reads the open deliveries that are not waiting for a retry, starting at the filter's
+    /// position.
     pub async fn untried(self, db: &Connection) -> Result<UndeliveredEntries, Error> {
         let EventFilter {
             from, until, below, ..
@@ -204,8 +205,8 @@ impl<'a> UndeliveredScope<'a> {
         })
     }
 
-    /// Reads about `limit` entries of the backlogs, from the filter's position on. This applies the
-    /// search, but not the subscriptions' own filters.
+    /// Reads about `limit` entries of the backlogs, starting at the filter's position. This applies
+    /// the search, but not the subscriptions' own filters.
     pub async fn backlog(self, db: &Connection, limit: usize) -> Result<UndeliveredEntries, Error> {
         let mut after: HashMap<String, i64> = HashMap::new();
         for subscription in self.lagging() {

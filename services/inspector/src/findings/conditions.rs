@@ -144,7 +144,7 @@ pub struct DeliveredValues {
 #[derive(Debug)]
 pub struct Difference {
     pub test: ValueTest,
-    /// Set if the test compares a length or a number.
+    /// How far the value is from the delivered ones, if the test compares a length or a number.
     pub gap: Option<Gap>,
 }
 

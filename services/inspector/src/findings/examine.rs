@@ -100,7 +100,7 @@ fn sequences_by_error(rows: &[&FailureRow]) -> Vec<Vec<i64>> {
     errors
 }
 
-/// The key of the error with which at least 90% of these events have failed, if there is one.
+/// The `error_key` that at least 90% of these events have failed with, if there is one.
 fn common_error_key(rows: &[&FailureRow], sequences: &[i64]) -> Option<i64> {
     let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
     for row in rows {

@@ -19,7 +19,7 @@ pub const BODY: FieldId = 0;
 /// Identifies a field by its parent field and its own name.
 type Member<'a> = (FieldId, Cow<'a, [u8]>);
 
-/// The fields of all bodies that were listed so far.
+/// The fields of all bodies that have been flattened so far.
 pub struct Fields<'a> {
     /// The parent and name of each field, at index `id - 1`, because [`BODY`] has neither.
     members: Vec<Member<'a>>,

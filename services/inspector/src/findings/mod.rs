@@ -36,8 +36,8 @@ pub(crate) async fn list(context: RequestContext) -> Result<Json<Findings>, Erro
 /// The findings of a subscription, at most [`KEPT_FOR`] old. The caller must be allowed to read its
 /// source.
 ///
-/// Each process examines one subscription at a time. Requests that wait for that hold no database
-/// connection.
+/// Each process examines one subscription at a time. Requests that wait for their turn hold no
+/// database connection.
 pub(crate) async fn of(
     state: &AppState,
     subscription: &Subscription,

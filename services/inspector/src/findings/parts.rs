@@ -8,14 +8,14 @@ use super::rule::{self, Pattern, RequiredShare};
 use super::samples::{SampledEvent, Samples};
 use crate::http::error::Error;
 
-/// The most patterns that are reported for one cause. Finding them applies the rule up to seven
-/// times, plus once for each of up to three recorded errors.
+/// The maximum number of patterns that are reported for one cause. Finding them applies the rule up
+/// to seven times, plus once for each of up to three recorded errors.
 const MAX_PARTS: usize = 3;
 
 /// Applies the rule, and supplies the bodies that it needs. Tests implement this without a
 /// database.
 pub trait RuleRunner {
-    /// Calls [`rule::find`], after reading those bodies of the samples that it hasn't read yet.
+    /// Calls [`rule::find`], after reading any of the samples' bodies that are still missing.
     fn apply_rule(
         &mut self,
         samples: Samples,

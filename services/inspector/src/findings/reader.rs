@@ -39,7 +39,7 @@ struct Side {
 }
 
 impl<'a> BodyReader<'a> {
-    /// A reader for samples that are chosen from these events.
+    /// Creates a reader for samples that will be chosen from these events.
     pub fn new(
         state: &'a AppState,
         source: &'a str,
@@ -56,7 +56,7 @@ impl<'a> BodyReader<'a> {
         }
     }
 
-    /// Reads the failed and the delivered events that no earlier samples had.
+    /// Reads the failed and the delivered events that were not part of earlier samples.
     async fn read_new(&mut self, samples: &Samples) -> Result<[Vec<SummaryInput>; 2], Error> {
         let failed = self.progress.failed.take_unread(samples.failed_events());
         let delivered = self.progress.delivered.take_unread(&samples.delivered);

@@ -1,6 +1,6 @@
 //! The *rule*, which finds what sets failed events apart from delivered ones. It is a pure function
-//! of the samples and their bodies. A wrong claim is worse than none, so it is strict, and ADR 58
-//! explains each threshold.
+//! of the samples and their bodies. A wrong finding is worse than none, so the rule is strict, and
+//! ADR 58 explains each threshold.
 //!
 //! A *run* is a series of failures with no delivered event between them. Only the first failure of
 //! a run has a *vote*, so that an outage counts as one piece of evidence however many events it
@@ -15,12 +15,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::hash::BuildHasher as _;
 
-/// With fewer votes, nothing is reported.
+/// The minimum number of votes for a finding.
 pub const MIN_VOTES: usize = 8;
 /// If runs are longer than this on average, the failures depend on the time, not on the events.
 const MAX_FAILURES_PER_RUN: usize = 10;
-/// The least odds against a condition separating failed from delivered events by chance. They must
-/// be high, because thousands of conditions are tested.
+/// The minimum odds against a condition separating failed from delivered events by chance. They
+/// must be high, because thousands of conditions are tested.
 const MIN_ODDS: f64 = 1e7;
 /// Smaller bodies are never blamed for their size, because no framework has such a low limit.
 const MIN_LARGE_BODY_BYTES: usize = 2 << 10;
@@ -65,9 +65,10 @@ pub enum SharedFeature {
     /// The failed events have these types, and no nearby delivered event does.
     Types(Vec<String>),
     Content {
-        /// The conditions, best first. Each is on another field, but all describe the same events.
+        /// The conditions, best first. Each is on a different field, but all describe the same
+        /// events.
         conditions: Vec<Condition>,
-        /// The types of the delivered events. Empty unless all have one.
+        /// The types of the delivered events. Empty if any of those events has no type.
         types: Vec<String>,
     },
 }
@@ -156,9 +157,9 @@ fn by_types(samples: &Samples, share: RequiredShare) -> Option<Pattern> {
     })
 }
 
-/// What the delivered events are like.
+/// A summary of the delivered events, with which each failed event is compared.
 struct Baseline<'a> {
-    /// All delivered events. `with_fields` has only those whose bodies could be split into fields.
+    /// All delivered events, whereas `with_fields` has only those whose bodies could be flattened.
     all: Vec<&'a SampledEvent>,
     with_fields: Vec<&'a SampledEvent>,
     by_field: Vec<DeliveredValues>,
@@ -450,7 +451,8 @@ fn may_hold_credential(text: &str, is_credential: &dyn Fn(&str) -> bool) -> bool
     is_private_url || is_credential(text)
 }
 
-/// The condition that the most failures meet, followed by those that the same failures meet.
+/// The condition that describes the most failures, followed by the other conditions that describe
+/// exactly the same failures.
 fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate> {
     candidates.sort_by_cached_key(|candidate| {
         let path = fields.path(candidate.field);
@@ -475,8 +477,8 @@ fn winners(mut candidates: Vec<Candidate>, fields: &Fields<'_>) -> Vec<Candidate
         candidates.retain(|candidate| candidate.field != BODY);
     }
 
-    // Drop the conditions that one on a parent field explains: if `customer` is missing, so is
-    // `customer.id`. The length of a list explains nothing about its items, though.
+    // Drop each condition that follows from a condition on a parent field: if `customer` is
+    // missing, so is `customer.id`. The length of a list explains nothing about its items, though.
     let explaining: HashSet<FieldId> = candidates
         .iter()
         .filter(|candidate| !matches!(candidate.test, ValueTest::Longer(_)))

@@ -3,13 +3,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-/// The most events on each side.
+/// The maximum number of events on each side.
 pub const MAX_EVENTS: usize = 200;
 /// A larger body is not read, so it is compared only by its size.
 pub const MAX_BODY_BYTES: usize = 256 << 10;
-/// How much is read for each side.
+/// The maximum size of the headers and bodies that are read for each side.
 pub const MAX_BYTES_PER_SIDE: usize = 8 << 20;
-/// The most deliveries around the failures that are read.
+/// The maximum number of deliveries that are read around the failures.
 const MAX_NEIGHBOURS: usize = 4_000;
 
 /// An event without its body.
@@ -48,7 +48,7 @@ pub struct Failure {
 /// The two sides of the comparison.
 #[derive(Debug)]
 pub struct Samples {
-    /// Oldest first.
+    /// The failed events, oldest first.
     pub failed: Vec<Failure>,
     /// If `failed` has only some of a cause's failures, these are the others. They are on neither
     /// side.
@@ -61,7 +61,7 @@ pub struct Samples {
     pub neighbour_types: HashSet<Option<String>>,
 }
 
-/// How many deliveries to read before and after each of this many failures.
+/// How many deliveries to read before and after each failure, given the number of failures.
 pub fn neighbours_per_side(failures: usize) -> usize {
     MAX_NEIGHBOURS / 2 / failures.max(1)
 }
@@ -99,13 +99,13 @@ impl Samples {
     }
 }
 
-/// The newest events, as many as one side may have, newest first.
+/// The newest events that fit within the limits of one side, newest first.
 pub fn newest(mut events: Vec<SampledEvent>) -> Vec<SampledEvent> {
     events.sort_by_key(|event| -event.sequence);
     within_limits(events)
 }
 
-/// The first events, as many as one side may have.
+/// The first events that fit within the limits of one side.
 fn within_limits(events: Vec<SampledEvent>) -> Vec<SampledEvent> {
     let mut bytes = 0;
     let fits = |event: &SampledEvent| {

@@ -6,7 +6,7 @@ use crate::events::search::search_for;
 use hooks_filter::{Field, Filter};
 use serde_json::{Value, json};
 
-/// A search for a condition is limited to the compared event types, unless there are more than
+/// A search for a condition also names the compared event types, unless there are more types than
 /// this.
 const MAX_TYPES: usize = 10;
 /// A number with more digits is written with an exponent.
@@ -24,7 +24,7 @@ pub fn of(shared: &SharedFeature) -> Option<String> {
     Filter::read(&search).is_ok().then_some(search)
 }
 
-/// The types, if a list in the short form can name them all.
+/// Returns the types if they can all be written as `type=a,b`, in the short form of a filter.
 fn nameable(types: &[String]) -> Option<&[String]> {
     let is_plain = |c: char| c.is_alphanumeric() || "._-:/".contains(c);
     let is_nameable =
@@ -78,9 +78,9 @@ fn short_term(field: &str, condition: &Condition) -> Option<String> {
             Some(format!("{field}=\"{text}\""))
         }
         ValueTest::Present => Some(format!("{field}?")),
-        ValueTest::Above => Some(format!("{field}>={}", exact(condition.gap?.failed))),
-        ValueTest::Below => Some(format!("{field}<={}", exact(condition.gap?.failed))),
-        _ => search_for(field, value(&condition.test)?),
+        ValueTest::Above => Some(format!("{field}>={}", number_text(condition.gap?.failed))),
+        ValueTest::Below => Some(format!("{field}<={}", number_text(condition.gap?.failed))),
+        _ => search_for(field, exact_value(&condition.test)?),
     }
 }
 
@@ -89,8 +89,8 @@ pub fn looks_like_json(text: &str) -> bool {
     serde_json::from_str::<Value>(text).is_ok()
 }
 
-/// The text of the one value that meets a test, if there is one.
-pub fn value(test: &ValueTest) -> Option<&str> {
+/// The value that a test asks for, as text. None unless the test is for one exact value.
+pub fn exact_value(test: &ValueTest) -> Option<&str> {
     match test {
         ValueTest::Word(word) => Some(word),
         ValueTest::Empty(JsonType::String) => Some(""),
@@ -100,7 +100,7 @@ pub fn value(test: &ValueTest) -> Option<&str> {
 }
 
 /// Formats a number as it would appear in JSON, without separators or rounding.
-pub fn exact(number: f64) -> String {
+pub fn number_text(number: f64) -> String {
     let digits = number.to_string();
     if digits.len() > MAX_DIGITS {
         return format!("{number:e}");

@@ -3,13 +3,13 @@
 
 use super::conditions::{JsonType, ValueTest};
 use super::rule::{Condition, Pattern, SharedFeature};
-use super::search::{self, exact, looks_like_json};
+use super::search::{self, looks_like_json, number_text};
 use crate::push::cause::Cause;
 use hooks_filter::Field;
 use hooks_inspector_api::push::Finding;
 use hooks_inspector_api::quantity::{counted, grouped, size};
 
-/// How many fields and types are named. The others are counted.
+/// The maximum number of fields or types that a finding lists by name. It only counts the others.
 const MAX_NAMED: usize = 3;
 /// Names and values are cut after this many characters.
 const MAX_CHARACTERS: usize = 100;
@@ -41,8 +41,8 @@ pub fn finding(failures: FailureCounts, pattern: Pattern) -> Finding {
         SharedFeature::Content { conditions, types } => {
             let best = &conditions[0];
             let message = format!("{subject} {}.", predicate(best));
-            let comparison =
-                comparison(best, &delivered_events(&delivered, types)) + &others(&conditions[1..]);
+            let comparison = comparison(best, &delivered_events(&delivered, types))
+                + &tied_conditions_text(&conditions[1..]);
             (message, comparison, Some(best))
         }
     };
@@ -53,7 +53,7 @@ pub fn finding(failures: FailureCounts, pattern: Pattern) -> Finding {
         comparison,
         field: best.and_then(|best| field_name(&best.path)),
         value: best
-            .and_then(|best| search::value(&best.test))
+            .and_then(|best| search::exact_value(&best.test))
             .map(str::to_owned),
         search: search::of(&pattern.shared),
         examined: failures.examined as i64,
@@ -93,7 +93,7 @@ fn subject(failures: FailureCounts, matching: usize) -> String {
     }
 }
 
-/// Such as ``have `currency` = `jpy` ``.
+/// What the failed events have in common, such as ``have `currency` = `jpy` ``.
 fn predicate(condition: &Condition) -> String {
     let Condition { path, test, gap } = condition;
     let field = code(&field_name(path).unwrap_or_else(|| format!("{path:?}")));
@@ -126,8 +126,8 @@ fn predicate(condition: &Condition) -> String {
         }
         ValueTest::Longer(_) => format!("have {} or more characters in {field}", number(limit)),
         ValueTest::Larger => format!("are {} or larger", size(limit as u64)),
-        ValueTest::Above => format!("have {field} ≥ `{}`", exact(limit)),
-        ValueTest::Below => format!("have {field} ≤ `{}`", exact(limit)),
+        ValueTest::Above => format!("have {field} ≥ `{}`", number_text(limit)),
+        ValueTest::Below => format!("have {field} ≤ `{}`", number_text(limit)),
     }
 }
 
@@ -138,14 +138,14 @@ fn comparison(condition: &Condition, delivered: &str) -> String {
         ValueTest::Missing => format!("Each of {delivered} has it."),
         ValueTest::Longer(_) => format!("None of {delivered} has more than {}.", number(limit)),
         ValueTest::Larger => format!("The largest of {delivered} is {}.", size(limit as u64)),
-        ValueTest::Above => format!("The highest of {delivered} is `{}`.", exact(limit)),
-        ValueTest::Below => format!("The lowest of {delivered} is `{}`.", exact(limit)),
+        ValueTest::Above => format!("The highest of {delivered} is `{}`.", number_text(limit)),
+        ValueTest::Below => format!("The lowest of {delivered} is `{}`.", number_text(limit)),
         _ => format!("None of {delivered} does."),
     }
 }
 
 /// The sentences about the conditions that tie with the best one.
-fn others(conditions: &[Condition]) -> String {
+fn tied_conditions_text(conditions: &[Condition]) -> String {
     let (named, unnamed) = conditions.split_at(conditions.len().min(MAX_NAMED - 1));
     let mut predicates: Vec<String> = named.iter().map(predicate).collect();
     if !unnamed.is_empty() {
@@ -184,7 +184,7 @@ fn names(types: &[String], conjunction: &str) -> String {
     list(&items, conjunction)
 }
 
-/// Such as `a, b and c`.
+/// Joins the items into a list such as `a, b and c`.
 fn list(items: &[String], conjunction: &str) -> String {
     match items {
         [most @ .., last] if !most.is_empty() => {
@@ -194,7 +194,8 @@ fn list(items: &[String], conjunction: &str) -> String {
     }
 }
 
-/// The name of a field in a filter. None for the whole body, and if it has no such name.
+/// The name by which a filter refers to a field. None for the whole body, and for a field that
+/// filters can't name.
 fn field_name(path: &[String]) -> Option<String> {
     let members: Vec<&str> = path.iter().map(String::as_str).collect();
     Field::name_in_body(&members).filter(|_| !path.is_empty())

@@ -5,7 +5,8 @@ use super::error::Error;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_domain::push::rights::NEEDS_OPERATOR;
 
-/// Who may use a route. There is no default: every row of the table names one.
+/// Who may use a route. There is no default: every row of the table in `routes.rs` must choose a
+/// variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
     Public,

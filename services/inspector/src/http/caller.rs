@@ -20,7 +20,7 @@ pub struct Browser {
 /// The caller of a request. The default is an anonymous caller.
 #[derive(Debug, Clone, Default)]
 pub struct Caller {
-    /// The signed-in user or the token's owner. Never deactivated.
+    /// The signed-in user or the token's owner. This is never a deactivated user.
     pub user: Option<User>,
     pub browser: Option<Browser>,
     pub token: Option<Token>,

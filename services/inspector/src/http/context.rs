@@ -48,14 +48,14 @@ impl IncomingRequest {
         media_type.trim().eq_ignore_ascii_case(expected)
     }
 
-    /// Whether a page's script sent the request without any action of the user, to refresh a part
-    /// of the page or to stream new events.
+    /// Whether a page's JavaScript sent the request without any action by the user, to refresh a
+    /// part of the page or to stream new events.
     pub fn is_background(&self) -> bool {
         self.header("x-hooks-refresh").is_some()
             || self.header("accept") == Some("text/event-stream")
     }
 
-    /// Whether cookies get `Secure`.
+    /// Whether the response's cookies get the attribute `Secure`.
     pub fn secure_cookies(&self, state: &AppState) -> bool {
         state.config.inspector.secure_cookies.unwrap_or(self.https)
     }
@@ -112,7 +112,7 @@ impl RequestContext {
         self.caller.actor(&self.incoming.origin)
     }
 
-    /// The keys with which to encrypt a new secret.
+    /// The encryption keys for storing a new secret.
     ///
     /// # Errors
     /// If no keys are set, or if they don't belong to this database, in which case no other service

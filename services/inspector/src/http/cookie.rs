@@ -35,7 +35,7 @@ impl Cookies {
     }
 }
 
-/// Builds a `Set-Cookie` header. Scripts cannot read the cookie, and other sites cannot send it
+/// Builds a `Set-Cookie` header. JavaScript cannot read the cookie, and other sites cannot send it
 /// with a form. A `max_age` of 0 removes it.
 pub fn set_cookie(name: &str, value: &str, max_age: u64, is_secure: bool) -> String {
     let secure = if is_secure { "; Secure" } else { "" };

@@ -12,7 +12,7 @@ use hooks_inspector_api::ErrorCode;
 pub enum Error {
     #[error("{}", .0.iter().map(FieldError::to_string).collect::<Vec<_>>().join("; "))]
     Invalid(Vec<FieldError>),
-    /// Invalid input with a code of its own.
+    /// Invalid input that has a more specific error code than `invalid`.
     #[error("{message}")]
     InvalidAs { code: ErrorCode, message: String },
     #[error("authentication required: send a bearer token or sign in")]
@@ -67,7 +67,7 @@ pub enum Error {
     NoWrites(StoreProblem),
     #[error("{0}; retry in a few seconds")]
     ScriptsUnavailable(String),
-    /// The provider of single sign-on is down or misconfigured.
+    /// The single sign-on provider is down or misconfigured.
     #[error("{0}")]
     ProviderUnavailable(String),
     #[error("internal error; the server log has details under this request id")]

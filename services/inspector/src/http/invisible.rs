@@ -11,8 +11,8 @@ const TEXT_ONLY_TAGS: [&str; 4] = ["<title", "<option", "<text", "<tspan"];
 
 /// Makes each invisible character in the text of a page visible as an escape, such as `\u{202e}`.
 ///
-/// The character itself stays where possible, so that a copied body keeps its bytes. Text areas, and
-/// attributes other than tooltips, don't change, because forms and scripts send them back.
+/// The character itself stays where possible, so that a copied body keeps its bytes. Text areas,
+/// and attributes other than tooltips, don't change, because forms and JavaScript send them back.
 pub fn reveal(html: String) -> String {
     if !html.contains(is_deceptive) {
         return html;

@@ -19,7 +19,7 @@ pub fn cursor<T: DeserializeOwned>(context: &RequestContext) -> Result<Option<T>
     decode(context.query.get("cursor"))
 }
 
-/// Reads the key in a cursor.
+/// Decodes a cursor into its sort key.
 pub fn decode<T: DeserializeOwned>(cursor: Option<&str>) -> Result<Option<T>, Error> {
     let Some(text) = cursor else { return Ok(None) };
 
@@ -33,7 +33,7 @@ pub fn invalid_cursor() -> Error {
     Error::invalid("cursor: must come from a `next` link")
 }
 
-/// Writes a key as a cursor.
+/// Encodes a sort key as a cursor.
 pub fn encode<T: Serialize>(key: &T) -> String {
     URL_SAFE_NO_PAD.encode(serde_json::to_vec(key).unwrap_or_default())
 }
@@ -57,20 +57,20 @@ pub fn page<T, K: Serialize>(
     Page { items: rows, next }
 }
 
-/// The link to the page after a key.
+/// The link to the page that begins after this sort key.
 pub fn link<K: Serialize>(context: &RequestContext, key: &K) -> String {
     let query = context.query.with("cursor", Some(&encode(key)));
     format!("{}?{query}", context.incoming.path)
 }
 
-/// The key of lists that are sorted by age: a row's Unix time in nanoseconds, and its id.
+/// The sort key of lists that are sorted by age: a row's Unix time in nanoseconds, and its id.
 pub type AgeKey = (i128, Uuid);
 
 pub fn by_age(at: Timestamp, id: Uuid) -> AgeKey {
     (at.0.unix_timestamp_nanos(), id)
 }
 
-/// Returns the time and the id in a key of [`by_age`].
+/// Turns a result of [`by_age`] back into a time and an id.
 pub fn parse_age(key: Option<AgeKey>) -> Result<Option<(OffsetDateTime, Uuid)>, Error> {
     let Some((nanos, id)) = key else {
         return Ok(None);

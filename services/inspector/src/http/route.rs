@@ -45,8 +45,8 @@ impl Method {
 
 /// The default limit of a request body: enough for forms and small JSON bodies.
 const SMALL_BODY_BYTES: usize = 64 * 1024;
-/// The limit for bodies that can contain a script and certificates, which encoding makes up to six
-/// times as long.
+/// The limit for bodies that can contain a subscription's script and certificates. Encoding can
+/// make those up to six times as long.
 const LARGE_BODY_BYTES: usize = 1024 * 1024;
 /// How many characters of an unknown parameter's name the error message quotes.
 const MAX_ECHOED_CHARS: usize = 40;
@@ -130,12 +130,14 @@ impl Route {
         !self.path.starts_with("/api/")
     }
 
-    /// Whether this is a style, a script or an icon, which is the same for every caller.
+    /// Whether this is a style sheet, a JavaScript module or an icon, which is the same for every
+    /// caller.
     pub fn is_asset(&self) -> bool {
         self.path.starts_with("/assets/")
     }
 
-    /// Rejects unknown parameters of the API, because a misspelt filter would list everything.
+    /// Rejects unknown query parameters on API routes, because a misspelt filter would list
+    /// everything.
     pub fn check_query(&self, query: &Pairs) -> Result<(), Error> {
         if self.is_page() {
             return Ok(());

@@ -56,7 +56,7 @@ const CONTENT_POLICY: &str = "default-src 'none'; style-src 'self'; script-src '
     img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; \
     frame-ancestors 'none'";
 
-/// The headers of every response that does not set its own.
+/// The headers that every response gets, unless it sets them itself.
 const DEFAULT_HEADERS: [(&str, &str); 7] = [
     ("X-Content-Type-Options", "nosniff"),
     ("X-Frame-Options", "DENY"),
@@ -132,7 +132,7 @@ async fn not_found(request: HttpRequest, state: web::Data<AppState>) -> HttpResp
     reject(&incoming, &Caller::default(), error)
 }
 
-/// Takes one request through all steps.
+/// Takes one request through the steps that are listed at the top of this file.
 async fn serve(
     route: &'static Route,
     request: HttpRequest,

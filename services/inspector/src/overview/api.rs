@@ -7,7 +7,7 @@ use crate::http::{Json, NoContent, Query, RequestContext};
 use crate::problems::Problems;
 use crate::problems::store::rejections;
 use crate::push::failure_groups::add_errors;
-use crate::sources::series::{self, Aggregate, TOTAL};
+use crate::sources::series::{self, Aggregate, EVENT_COUNT, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
 use crate::ui::period;
@@ -53,8 +53,8 @@ pub(crate) async fn read(
     let heads = sources::store::sources::heads(&db).await?;
 
     let (counter, subjects) = match &visible {
-        VisibleSources::All => (TOTAL, vec!["event_count"]),
-        VisibleSources::Only(names) => ("event_count", names.iter().map(String::as_str).collect()),
+        VisibleSources::All => (TOTAL, vec![EVENT_COUNT]),
+        VisibleSources::Only(names) => (EVENT_COUNT, names.iter().map(String::as_str).collect()),
     };
     let span = series::span(&db, counter, &subjects, period).await?;
     let ingest_rate = series::rate(&db, counter, &subjects, span).await?;

@@ -14,7 +14,7 @@ hooks_core::statements! {
          where series = 'listeners' and subject = any($sources) and value > 0
          limit 1";
 
-    /// Takes this minute's sample of the listeners of `$source` early.
+    /// Stores this minute's sample of the listeners of `$source` without waiting for the sampler.
     SAMPLE_LISTENERS =
         "insert into hooks_relay.samples (series, subject, at, value)
          values ('listeners', $source, date_trunc('minute', now()), $listeners::bigint)

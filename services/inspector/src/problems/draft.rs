@@ -1,5 +1,6 @@
-//! What rules produce. A rule describes a problem in a [`Draft`], which becomes an [`Assessment`]
-//! once it is attached to its *subject*: a source, a subscription or a part of the relay.
+//! The types that describe a problem. A *rule* is a function that checks for one kind of problem.
+//! It returns a [`Draft`], which becomes an [`Assessment`] once it is attached to its *subject*: a
+//! source, a subscription or a part of the relay.
 
 use crate::ui::wording::counted;
 use hooks_core::Timestamp;
@@ -30,7 +31,8 @@ pub struct Assessment {
     pub problem: Problem,
     pub presence: Presence,
     pub alert: AlertFacts,
-    /// An id for problems that a subject can have several of, such as periods of missing webhooks.
+    /// Tells this problem apart from others of the same kind and subject, such as several periods
+    /// of missing webhooks. None if there can be only one.
     pub occurrence: Option<String>,
 }
 
@@ -39,9 +41,10 @@ pub struct Assessment {
 pub struct AlertFacts {
     /// See [`Draft::alert`].
     pub text: Option<String>,
-    /// How many events or requests are affected. Set for kinds that alert again as they grow.
+    /// How many events or requests are affected. If a rule sets this, the problem alerts again when
+    /// the number grows a lot.
     pub size: Option<i64>,
-    /// When all requests began to fail, unless that only continues an earlier outage.
+    /// When all requests began to fail. None if these failures only continue an earlier outage.
     pub outage_since: Option<OffsetDateTime>,
     /// The status or the kind of error with which most deliveries fail.
     pub cause: Option<Cause>,
@@ -52,8 +55,8 @@ impl Assessment {
         matches!(self.presence, Presence::Present | Presence::Quiet)
     }
 
-    /// Identifies the problem among those of its kind. For a subscription this is the id, so that
-    /// renaming the subscription doesn't start a new incident.
+    /// Identifies the problem among all problems with the same [`ProblemKind`]. For a subscription,
+    /// this is its id, so that renaming the subscription doesn't start a new incident.
     pub fn subject_key(&self) -> &str {
         if let Some(occurrence) = &self.occurrence {
             return occurrence;
@@ -123,7 +126,7 @@ impl Draft {
         self
     }
 
-    /// Replaces the usual label of its kind.
+    /// Replaces the default label, which [`usual_label`] derives from the [`ProblemKind`].
     pub fn label(mut self, label: impl Into<String>) -> Self {
         self.label = label.into();
         self
@@ -132,8 +135,9 @@ impl Draft {
     /// Sets the text of the alert: what has happened to which subject, how much it affects, and
     /// what to do.
     ///
-    /// Anybody who can read alerts sees those of all sources. So use only fixed sentences, names,
-    /// counts, times and verdicts, and never text from a user, a provider or a receiver.
+    /// Anybody who can read alerts sees the alerts about all sources. So use only fixed sentences,
+    /// names, counts, times and ingest's reasons for a rejection, and never text from a user, a
+    /// provider or a receiver.
     pub fn alert(mut self, text: impl Into<String>) -> Self {
         self.alert.text = Some(text.into());
         self
@@ -210,8 +214,9 @@ pub fn with_cause(statement: &str, cause: Option<&str>) -> String {
     }
 }
 
-/// A duration as alerts write it, such as `5 minutes`. The SQL function `span_text` does the same.
-pub fn span(elapsed: Duration) -> String {
+/// Formats a duration for an alert, such as `5 minutes`. The SQL function `span_text` does the
+/// same.
+pub fn duration_text(elapsed: Duration) -> String {
     match elapsed.whole_minutes() {
         minutes @ ..120 => counted(minutes.max(1), "minute"),
         120..2880 => counted(elapsed.whole_hours(), "hour"),
@@ -219,7 +224,7 @@ pub fn span(elapsed: Duration) -> String {
     }
 }
 
-/// A period as alerts write it, such as `Jan 15, 09:00 to 09:05 UTC`.
+/// Formats a period for an alert, such as `Jan 15, 09:00 to 09:05 UTC`.
 pub fn period(since: OffsetDateTime, until: OffsetDateTime) -> String {
     let since = since.to_offset(UtcOffset::UTC);
     let until = until.to_offset(UtcOffset::UTC);
@@ -227,13 +232,13 @@ pub fn period(since: OffsetDateTime, until: OffsetDateTime) -> String {
     let end = if until.date() == since.date() {
         format!("{:02}:{:02}", until.hour(), until.minute())
     } else {
-        moment(until)
+        time_text(until)
     };
-    format!("{} to {end} UTC", moment(since))
+    format!("{} to {end} UTC", time_text(since))
 }
 
-/// A time in UTC as alerts write it, such as `Jan 15, 09:00`.
-pub fn moment(time: OffsetDateTime) -> String {
+/// Formats a time in UTC for an alert, such as `Jan 15, 09:00`.
+pub fn time_text(time: OffsetDateTime) -> String {
     let format = format_description!("[month repr:short] [day padding:none], [hour]:[minute]");
     let text = time.to_offset(UtcOffset::UTC).format(format);
     text.unwrap_or_default()

@@ -4,7 +4,7 @@
 //! These rules never read a handler's response. `push::failure_groups` adds the handler's errors to
 //! the problems afterwards, if the caller asks for them.
 
-use super::draft::{Draft, span};
+use super::draft::{Draft, duration_text};
 use super::store::{LastFailure, SubscriptionFacts};
 use super::subscription::{BRIEF_FAILURE, OVERLOAD_ADVICE, SubscriptionRules};
 use crate::ui::wording::{self, are, capped, counted, were};
@@ -20,7 +20,7 @@ use hooks_push_api::{
 use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 
-/// How many keys the SQL function `blocked_keys` returns at most.
+/// The maximum number of ordering keys that the SQL function `blocked_keys` returns.
 const MAX_BLOCKED_KEYS: usize = 20;
 
 const READ_OWN_OUTPUT: &str =
@@ -102,7 +102,8 @@ impl SubscriptionRules<'_> {
         Some(draft)
     }
 
-    /// Reports deliveries that keep failing although others may succeed, and the keys they block.
+    /// Reports deliveries that keep failing although others may succeed, and the ordering keys that
+    /// they block.
     pub(super) fn retrying(&self) -> Option<Draft> {
         let facts = self.facts;
         let since = facts.first_failure_at()?;
@@ -141,15 +142,15 @@ impl SubscriptionRules<'_> {
         let count = failing_count(facts);
         let verb = if count == 1 { "fails" } else { "fail" };
         let failures = format!("{} {verb}{}", capped(count, "event"), diagnosis.phrase());
-        let cost = cost(facts, kind);
-        let details = blocked_keys(facts);
+        let cost = impact_clause(facts, kind);
+        let details = blocked_keys_sentence(facts);
 
         let age = wording::age(elapsed);
         let message = format!("{failures}{cost}. {history} for {age}.{details}");
         let alert = format!(
             "{failures} at subscription {}{cost}. {history} for {}.{details} {}",
             facts.name,
-            span(elapsed),
+            duration_text(elapsed),
             self.alert_advice(diagnosis.cause)
         );
 
@@ -198,7 +199,7 @@ impl SubscriptionRules<'_> {
         Some(draft)
     }
 
-    /// What to do if alerts don't arrive at this subscription.
+    /// What to do if this subscription fails to deliver alerts, for example to a chat.
     pub(super) fn chat_advice(&self) -> String {
         let is_rejected = matches!(self.facts.last_status, Some(400..=404));
         if is_rejected && !self.facts.has_script {
@@ -300,8 +301,8 @@ impl SubscriptionRules<'_> {
     }
 }
 
-/// How many deliveries are being retried. Blocked keys count too, because with `debounce`, a key's
-/// failing delivery may just have been replaced by one that has no attempt yet.
+/// How many deliveries are being retried. Blocked ordering keys count too, because with `debounce`,
+/// a key's failing delivery may just have been replaced by one that has no attempt yet.
 fn failing_count(facts: &SubscriptionFacts) -> i64 {
     facts.retrying.max(facts.blockers.len() as i64).max(1)
 }
@@ -325,7 +326,7 @@ fn waiting(facts: &SubscriptionFacts, kind: ProblemKind) -> Lag {
 
 /// The clause that says what else the failures affect, such as `, and 30 more wait behind them`. It
 /// ends the message's first sentence, and may be empty.
-fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
+fn impact_clause(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     let mut clauses = Vec::new();
 
     let waiting = waiting(facts, kind);
@@ -355,8 +356,9 @@ fn cost(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     }
 }
 
-/// A sentence such as ` 3 keys are blocked.`, with its leading space. Empty if no key is blocked.
-fn blocked_keys(facts: &SubscriptionFacts) -> String {
+/// A sentence such as ` 3 keys are blocked.`, with its leading space. Empty if no ordering key is
+/// blocked.
+fn blocked_keys_sentence(facts: &SubscriptionFacts) -> String {
     let keys = facts.blockers.len() as i64;
     if !facts.has_ordering_key || keys == 0 {
         return String::new();

@@ -19,7 +19,7 @@ hooks_core::statements! {
     MISSING_PERIODS =
         "select id, cause, since, until from hooks_relay.listed_missing_periods order by since, id";
 
-    /// The periods of rejections for one `$source`, or for all sources if it is null.
+    /// The periods in which `$source` has rejected requests. A null `$source` selects all sources.
     REJECTED_PERIODS =
         "select id, source, since, until, requests, dismissed_at is not null as is_dismissed,
              now() as read_at
@@ -38,18 +38,19 @@ hooks_core::statements! {
 }
 
 const THEN_DISMISS: &str = "Then dismiss this warning.";
-/// How long after its first rejection a period may alert. Before that, somebody is probably still
-/// setting up the source.
+/// A period alerts only once its first rejection is at least this old. Before that, somebody is
+/// probably still setting up the source.
 const REJECTION_DELAY: Duration = Duration::minutes(5);
 
 /// A period in which webhooks of any source may have been lost, for example in a failover.
 #[derive(Debug, FromRow)]
 pub struct MissingPeriod {
     pub id: Uuid,
-    /// `promotion`, `restore`, `declared`, `dropped`, `vanished` or `stopped`.
+    /// Why webhooks may be missing, as a code such as `restore`. [`Self::cause_text`] explains each
+    /// code.
     pub cause: String,
     pub since: OffsetDateTime,
-    /// None until an ingest process reports again.
+    /// When the period ended. None until an ingest process sends a heartbeat again.
     pub until: Option<OffsetDateTime>,
 }
 
@@ -72,7 +73,8 @@ impl MissingPeriod {
         let kind = ProblemKind::WebhooksMissing;
         let draft = Draft::new(kind, Severity::Warning, self.text())
             .since(self.since)
-            // The event `ingest.recovered` has already announced dropped webhooks.
+            // The system event `ingest.recovered` has already announced the webhooks that ingest
+            // couldn't keep.
             .alerts_if(self.cause != "dropped" && !is_repeat)
             .alert(alert)
             .advice(format!("{advice} {THEN_DISMISS}"));
@@ -116,7 +118,7 @@ impl MissingPeriod {
 
 /// A period in which a source has rejected requests that looked like its provider's.
 #[derive(Debug, FromRow)]
-pub struct RejectedPeriod {
+pub struct RejectionPeriod {
     id: Uuid,
     pub source: String,
     since: OffsetDateTime,
@@ -126,25 +128,28 @@ pub struct RejectedPeriod {
     read_at: OffsetDateTime,
 }
 
-impl RejectedPeriod {
-    /// Describes this period as a problem. `rejecting_since` is set while the source is still
-    /// rejecting. The period is then hidden, because the problem `rejecting` already covers it.
+impl RejectionPeriod {
+    /// Describes this period as a problem. If the source is still rejecting requests,
+    /// `rejecting_since` says when that began. A period that is part of those rejections is hidden,
+    /// because the problem `rejecting` already reports them.
     ///
-    /// Anybody can forge such requests, so the period alerts and stays listed for a day only if the
-    /// provider is known not to retry. Otherwise, it is dropped an hour after its end.
+    /// Anybody can forge such requests, and most providers retry a real webhook, so usually nothing
+    /// is lost. The period then raises no alert, and this returns None from an hour after its end.
+    /// Only if the provider is known not to retry does the period alert and stay listed for a day.
     pub fn assessment(
         &self,
         subject: &Subject,
         rejecting_since: Option<OffsetDateTime>,
         state: &AppState,
     ) -> Option<Assessment> {
-        let resend = resend::after_rejection(state, &self.source);
-        if resend.is_none() && self.read_at - self.until > Duration::HOUR {
+        // There is such advice only if the provider is known not to retry.
+        let resend_advice = resend::after_rejection(state, &self.source);
+        if resend_advice.is_none() && self.read_at - self.until > Duration::HOUR {
             return None;
         }
 
-        let is_lost = resend.is_some();
-        let advice = resend.unwrap_or_else(|| {
+        let is_lost = resend_advice.is_some();
+        let advice = resend_advice.unwrap_or_else(|| {
             "Most providers retry, but check in the provider's delivery log that they arrived."
                 .to_owned()
         });
@@ -178,11 +183,11 @@ fn dismissible(draft: Draft, id: Uuid, subject: &Subject) -> Assessment {
     assessment
 }
 
-/// A period widened to whole minutes.
+/// Formats a period, widened to whole minutes.
 fn period_text(since: OffsetDateTime, until: Option<OffsetDateTime>) -> String {
     match until {
         Some(until) => draft::period(since, until.saturating_add(Duration::MINUTE)),
-        None => format!("{} UTC until now", draft::moment(since)),
+        None => format!("{} UTC until now", draft::time_text(since)),
     }
 }
 
@@ -195,11 +200,12 @@ pub(crate) async fn periods(db: &Connection) -> Result<Vec<MissingPeriod>, Store
     Ok(db.list(query!(MISSING_PERIODS)).await?)
 }
 
-/// Reads the periods of the last day in which this source, or any, has rejected its provider.
+/// Reads the periods of the last day in which a source has rejected its provider's requests. A
+/// `source` of None selects all sources.
 pub(crate) async fn rejected_periods(
     db: &Connection,
     source: Option<&str>,
-) -> Result<Vec<RejectedPeriod>, StoreError> {
+) -> Result<Vec<RejectionPeriod>, StoreError> {
     Ok(db.list(query!(REJECTED_PERIODS { source })).await?)
 }
 

@@ -1,7 +1,8 @@
 //! The one place that decides what is wrong with a source, a subscription or the relay (ADR 47).
 //!
 //! `store` reads the facts, and the rules in `relay`, `source`, `subscription`, `failures` and
-//! `missing` turn them into [`Assessment`]s. Pages and the API use [`Problems`], alerts [`Survey`].
+//! `missing` turn them into [`Assessment`]s. Pages and the API use [`Problems`], and alerts use
+//! [`Survey`].
 
 pub mod draft;
 pub mod failures;
@@ -25,7 +26,7 @@ use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
-use missing::RejectedPeriod;
+use missing::RejectionPeriod;
 use relay::RelayFacts;
 use serde_json::json;
 use std::collections::HashMap;
@@ -40,10 +41,10 @@ const MAX_UNREADABLE: usize = 10;
 /// healthy.
 #[derive(Debug)]
 pub struct Problems {
-    /// The most urgent comes first.
+    /// The problems, with the most urgent first.
     pub all: Vec<Problem>,
-    /// The examined subscriptions. Those that were skipped as idle have no pending or failed
-    /// deliveries.
+    /// The examined subscriptions. Idle subscriptions, which have no pending or failed deliveries,
+    /// may be left out.
     pub subscriptions: Vec<SubscriptionFacts>,
 }
 
@@ -195,8 +196,8 @@ pub(crate) async fn dismiss(context: &RequestContext) -> Result<(), Error> {
     missing::dismiss(context).await
 }
 
-/// Dismisses the warning about a stopped service. Returns false if the id in the path is not that
-/// of such a service's process.
+/// Dismisses the warning about a stopped service. Returns false if the id in the path doesn't
+/// belong to a process of such a service.
 async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
     let id = context.uuid("id", "problem")?;
     let db = context.connection().await?;
@@ -233,7 +234,7 @@ fn with_failures_merged(problems: impl Iterator<Item = Problem>) -> Vec<Problem>
 }
 
 /// The sort key of a problem, which is lowest for the most urgent. Failing deliveries rank at least
-/// as warnings, even while they are only a notice, because people come to look for them.
+/// as warnings, even while their severity is only `Notice`, because people come to look for them.
 fn urgency(problem: &Problem) -> impl Ord {
     let mut rank = problem.severity;
     if problem.is_about_failures() {
@@ -304,7 +305,7 @@ impl Examiner<'_> {
             }
         }
 
-        let mut periods: HashMap<String, Vec<RejectedPeriod>> = HashMap::new();
+        let mut periods: HashMap<String, Vec<RejectionPeriod>> = HashMap::new();
         for period in missing::rejected_periods(self.db, only).await? {
             periods
                 .entry(period.source.clone())

@@ -1,6 +1,6 @@
 //! The rules for services, the database and the configuration.
 
-use super::draft::{Assessment, Draft, span, with_cause};
+use super::draft::{Assessment, Draft, duration_text, with_cause};
 use super::resend;
 use super::store::{MaintenanceFacts, ServiceFacts, UnknownSource};
 use crate::state::AppState;
@@ -28,7 +28,8 @@ impl RelayFacts {
         self.service(WORKER).is_some_and(|facts| facts.is_running)
     }
 
-    /// The problems that stop the caller's events. Every caller sees them.
+    /// The problems that keep the caller's events from being stored or delivered. Every caller sees
+    /// them.
     pub fn outages(&self, state: &AppState) -> Vec<Assessment> {
         let mut problems = Vec::new();
         for problem in &self.store_problems {
@@ -161,7 +162,7 @@ impl RelayFacts {
         // A process that stops cleanly deletes its row, so the time is unknown. But an alert is
         // only raised after five minutes.
         let time = match facts.and_then(|facts| facts.missing_since) {
-            Some(since) => span(OffsetDateTime::now_utc() - since),
+            Some(since) => duration_text(OffsetDateTime::now_utc() - since),
             None => "at least 5 minutes".to_owned(),
         };
 
@@ -230,7 +231,7 @@ pub fn overdue(facts: &MaintenanceFacts) -> Option<Assessment> {
     let history = match facts.completed_at {
         Some(at) => format!(
             "has not completed for {}",
-            span(OffsetDateTime::now_utc() - at)
+            duration_text(OffsetDateTime::now_utc() - at)
         ),
         None => "has never completed".to_owned(),
     };

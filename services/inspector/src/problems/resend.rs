@@ -5,7 +5,7 @@ use crate::state::AppState;
 use hooks_verify::{Preset, preset};
 use std::collections::BTreeMap;
 
-/// How many sources of one provider a text names.
+/// The maximum number of sources per provider that the advice lists by name.
 const MAX_NAMED: usize = 5;
 
 /// The preset of a source's provider, if it has one.
@@ -19,7 +19,7 @@ pub fn after_outage(state: &AppState) -> String {
     for source in state.sources.names() {
         if let Some(provider) = provider(state, source)
             && provider.setup.is_some_and(|setup| setup.never_retries)
-            && !state.recovers(source)
+            && !state.has_recovery(source)
         {
             by_provider.entry(provider.title).or_default().push(source);
         }
@@ -54,13 +54,13 @@ fn name_sources(names: &[&str]) -> String {
 }
 
 /// The advice for webhooks that a source has rejected. None unless its provider is known not to
-/// retry those.
+/// retry rejected webhooks.
 pub fn after_rejection(state: &AppState, source: &str) -> Option<String> {
     let provider = provider(state, source)?;
     let advice = provider.setup?.resend.as_ref()?;
 
     // Automatic recovery skips the webhooks that ingest has rejected, so it must be run by hand.
-    if state.recovers(source) {
+    if state.has_recovery(source) {
         return Some(format!(
             "{} doesn't retry, so run `hooksctl sources recover {source}` to get them again.",
             provider.title

@@ -1,6 +1,6 @@
 //! The rules for sources.
 
-use super::draft::{Draft, span, with_cause};
+use super::draft::{Draft, duration_text, with_cause};
 use super::resend;
 use super::store::SourceFacts;
 use crate::state::AppState;
@@ -15,8 +15,8 @@ use hooks_inspector_api::quantity;
 use hooks_inspector_api::sources::{ManagedBy, Source, SourceStatus};
 use time::{Duration, OffsetDateTime};
 
-/// With fewer rejected requests than this, they may well be forgeries. The view `rejection_streaks`
-/// requires the same number for an alert.
+/// Fewer rejected requests than this may well be forgeries. The view `rejection_streaks` requires
+/// the same number for an alert.
 const MIN_REJECTIONS: i64 = 3;
 
 pub fn subject(source: &Source) -> Subject {
@@ -151,7 +151,7 @@ fn rejecting(source: &Source, facts: &SourceFacts) -> Option<Draft> {
 
 fn rejection_alert(name: &str, facts: &SourceFacts, reason: &str) -> String {
     let now = OffsetDateTime::now_utc();
-    let time = span(now - facts.rejecting_since.unwrap_or(now));
+    let time = duration_text(now - facts.rejecting_since.unwrap_or(now));
     let requests = counted(facts.rejected_requests, "request");
 
     let extent = if facts.rejects_provider {
@@ -188,7 +188,7 @@ fn may_reject_again(facts: &SourceFacts) -> Option<Draft> {
 /// Reports a webhook that its provider has disabled. Only a source with `recover` can know that.
 fn disabled_webhook(source: &Source, state: &AppState, facts: &SourceFacts) -> Option<Draft> {
     let name = &source.name;
-    if !state.recovers(name) {
+    if !state.has_recovery(name) {
         return None;
     }
     let Some(is_enabled) = facts.is_webhook_enabled else {
@@ -266,7 +266,7 @@ fn silent(source: &Source, facts: &SourceFacts) -> Option<Draft> {
         "Source {} has received no event for {}, which is longer than you expect. Check that its \
          webhook is still active at the provider, and has the right URL.",
         source.name,
-        span(silence)
+        duration_text(silence)
     );
     let draft = Draft::new(ProblemKind::Silent, Severity::Warning, message)
         .alert(alert)

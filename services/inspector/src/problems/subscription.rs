@@ -1,7 +1,7 @@
 //! The rules for subscriptions. `store/subscriptions.sql` must select every subscription to
 //! which one of them can apply.
 
-use super::draft::{Draft, span, with_cause};
+use super::draft::{Draft, duration_text, with_cause};
 use super::store::SubscriptionFacts;
 use crate::ui::wording::{self, counted, state_cause};
 use hooks_core::config::{SYSTEM_SOURCE, Source};
@@ -18,8 +18,8 @@ use hooks_verify::signature_lifetime;
 use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
-/// Occasional failures are normal, so failures that have lasted less than this are only a notice.
-/// This is also the delay of their alert.
+/// Occasional failures are normal, so failures that have lasted less than this have only the
+/// severity `Notice`. This is also the delay of their alert.
 pub const BRIEF_FAILURE: Duration = Duration::minutes(5);
 /// How far a stored time may lie in the future before the clock counts as set back. A statement can
 /// read times that are slightly later than its own start.
@@ -151,13 +151,14 @@ impl SubscriptionRules<'_> {
         self.facts.is_debounced && self.facts.lag.only_waits_for_period()
     }
 
-    /// The first sentence of a problem that holds up all events.
+    /// The first sentence of a problem that holds up all events: the backlog, and the `reason` for
+    /// it.
     fn backlog_because(&self, reason: &str) -> String {
         with_cause(&wording::pending(&self.facts.lag), Some(reason))
     }
 
-    /// Reports that alerts don't arrive at this subscription to `hooks.system`, which its own
-    /// readers can't learn from an alert.
+    /// Reports that this subscription to `hooks.system` fails to deliver alerts. The people who
+    /// read those alerts can't learn that from another alert.
     fn undelivered_alerts(&self) -> Option<Draft> {
         let facts = self.facts;
         if facts.source != SYSTEM_SOURCE {
@@ -249,7 +250,7 @@ impl SubscriptionRules<'_> {
             .alert(format!(
                 "Subscription {name} has been paused for {}.{backlog} Run `hooksctl subscriptions \
                  resume {argument}` to send them.",
-                span(facts.read_at - facts.state_at),
+                duration_text(facts.read_at - facts.state_at),
                 argument = name_or_id(&facts.name, facts.id.as_str()),
                 name = facts.name
             )),
@@ -322,7 +323,7 @@ impl SubscriptionRules<'_> {
         let alert = format!(
             "Subscription {} has been lagging for {}, because {}. {waiting}. {}",
             self.facts.name,
-            span(self.facts.read_at - since),
+            duration_text(self.facts.read_at - since),
             cause.reason(),
             cause.advice()
         );

@@ -44,7 +44,7 @@ pub(crate) async fn rejection_advice(
     }
 
     let mut subscription = subscriptions::show(db, id).await?;
-    // The advice is about the subscription's own source, not that of a replayed event.
+    // The advice doesn't apply to an event that was replayed from another source.
     if subscription.source != source {
         return Ok(None);
     }

@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 
 /// The name of the group that collects a status's less frequent errors.
 pub const OTHER_RESPONSES: &str = "Other responses";
-/// For how many causes example responses are read. The other causes are not split by error, because
-/// without examples their groups would all look the same.
+/// The maximum number of causes whose example responses are read. The other causes are not split by
+/// error, because without examples their groups would all look the same.
 const MAX_EXAMPLES: usize = 5;
 
 /// Adds the most frequent errors to the most urgent problems, as the caller may see them.
@@ -82,7 +82,8 @@ fn split_by_error(rows: &[&FailureRow]) -> Vec<ErrorKeys> {
     keys.truncate(MAX_ERROR_GROUPS);
     let mut parts: Vec<_> = keys.iter().copied().map(ErrorKeys::Only).collect();
 
-    // Sort the keys, so that the id of the rest doesn't change when two errors swap ranks.
+    // Sort the keys, so that the id of the remaining group doesn't change when two errors swap
+    // ranks.
     keys.sort_unstable();
     parts.push(ErrorKeys::Except(keys));
     parts

@@ -19,11 +19,12 @@ use time::{Date, OffsetDateTime};
 
 /// The number of events for a preview, unless the caller gives another one.
 pub const DEFAULT_EVENTS: i64 = 500;
-/// How many bytes of bodies a preview reads.
+/// The maximum total size of the bodies that a preview reads.
 const MAX_BYTES: usize = 32 << 20;
 /// How many events one statement reads.
 const BATCH: i64 = 100;
-/// How many example events a preview names for the matches, and for each excluding condition.
+/// The maximum number of example events for the matches, and for each condition that excludes
+/// events.
 const MAX_EXAMPLES: usize = 2;
 /// How many of the matching events a form lists.
 const MAX_ROWS: usize = 13;

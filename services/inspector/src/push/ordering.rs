@@ -23,15 +23,16 @@ pub const PREVIEW_TIME: Duration = Duration::from_secs(5);
 /// The result of applying a subscription's ordering key and `debounce` to the newest events.
 #[derive(Debug, Default)]
 pub struct KeyDryRun {
-    /// Set if the subscription has an `ordering_key`.
+    /// How many recent events have the `ordering_key`. None if the subscription has no such
+    /// setting.
     pub preview: Option<KeyPreview>,
     /// Warnings about settings that are probably a mistake.
     pub warnings: Vec<String>,
 }
 
-/// Tries the keys on the newest events that match the filter. The result is empty if the
-/// subscription has no keys, or if the events can't be read. This must not fail, because the
-/// response still has to show a new subscription's secret.
+/// Tries `ordering_key` and `debounce` on the newest events that match the filter. The result is
+/// empty if the subscription has neither, or if the events can't be read. This must not fail,
+/// because the response still has to show a new subscription's secret.
 pub(crate) async fn try_keys(
     context: &RequestContext,
     source: &str,
@@ -42,8 +43,8 @@ pub(crate) async fn try_keys(
     };
 
     let mut dry_run = KeyDryRun::default();
-    // A preset's key names a field for each kind of event, and some kinds may not have arrived yet.
-    // So for such a key, warn only if no event has it at all.
+    // A preset's ordering key names a field for each kind of event, and some kinds may not have
+    // arrived yet. So for such a key, warn only if no event has it at all.
     let fields = settings.ordering_key.clone().map(Vec::from);
     let is_presets_key = preset_key(context, source).map(|key| &key.fields) == fields.as_ref();
     if !is_presets_key || counter.preview.with_key == 0 {
@@ -69,8 +70,9 @@ pub fn preset_key(context: &RequestContext, source: &str) -> Option<&'static Ord
 
 /// Warns if a change lets events overtake open deliveries, and says how to avoid that.
 ///
-/// Open deliveries keep their old key or have none, so new events neither replace them nor wait for
-/// them. They only get new keys in a change from `ordered`, and only up to [`MAX_REKEYED`].
+/// Open deliveries keep their old ordering key or have none, so new events neither replace them nor
+/// wait for them. They only get new keys in a change from `ordered`, and only up to
+/// [`MAX_REKEYED`].
 pub fn overtaking_warning(before: &Subscription, after: &SubscriptionSettings) -> Option<String> {
     // `open` is exact up to 10,000.
     let can_get_keys = after.has_keys() && before.open <= MAX_REKEYED;
@@ -146,7 +148,7 @@ struct KeyCounter {
     filter: Option<Filter>,
     /// Where the source has its credentials.
     locations: Locations,
-    /// The hashes of the keys so far.
+    /// The hashes of the ordering keys seen so far.
     hashes: HashSet<Uuid>,
     types: MixedTypes,
     preview: KeyPreview,
@@ -191,8 +193,8 @@ impl KeyCounter {
     }
 }
 
-/// Finds a key whose events have different types. With `debounce`, an event of one type would then
-/// replace an event of another.
+/// Finds an ordering key whose events have different types. With `debounce`, an event of one type
+/// would then replace an event of another.
 #[derive(Default)]
 struct MixedTypes {
     /// The type of the newest event of each key.

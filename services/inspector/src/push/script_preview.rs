@@ -27,7 +27,7 @@ use url::Url;
 const TIME_BUDGET: Duration = Duration::from_secs(15);
 /// How long an event waits for a child process that other previews use.
 const CHILD_PROCESS_WAIT: Duration = Duration::from_secs(5);
-/// How much of each body is shown. Twenty of them keep the response near one megabyte.
+/// How much of each body is shown. Twenty such bodies keep the response near one megabyte.
 const MAX_SHOWN_BYTES: usize = 64 * 1024;
 /// When a script is saved, it is run on this many events, so that it meets several types.
 const DRY_RUN_EVENTS: usize = 10;

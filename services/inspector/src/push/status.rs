@@ -9,7 +9,8 @@ use hooks_inspector_api::push::Subscription;
 
 /// How many deliveries are read for the recent results and durations of a single subscription.
 const NEWEST_OF_ONE: i64 = 200;
-/// The same for a list of subscriptions. A few are enough, because lists don't show those figures.
+/// The same for a list of subscriptions. A few deliveries are enough, because lists don't show
+/// those figures.
 const NEWEST_OF_MANY: i64 = 20;
 
 /// The status of a subscription, in numbers and in words.

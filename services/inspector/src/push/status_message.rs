@@ -1,5 +1,5 @@
-//! Writes a subscription's status message. If a problem holds the subscription up, the message is
-//! that problem's, because only `problems` decides what is wrong.
+//! Writes a subscription's status message. If a problem holds the subscription up, it uses that
+//! problem's message, because only the module `problems` decides what is wrong.
 
 use super::store::status::Activity;
 use crate::problems::Problems;

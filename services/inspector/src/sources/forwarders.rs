@@ -36,7 +36,7 @@ pub fn is_own_forwarder(context: &RequestContext, listener: &Listener) -> bool {
     listener.forward_target.is_some() && is_own(context, listener.owner_id, token_name)
 }
 
-/// What pages call a forwarder.
+/// The name under which pages show a forwarder, such as "Your laptop".
 pub fn name(is_own: bool, owner_email: Option<&str>, token_name: &str) -> String {
     match owner_email {
         _ if is_own => "Your laptop".to_owned(),

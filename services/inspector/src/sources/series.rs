@@ -14,10 +14,12 @@ use time::OffsetDateTime;
 /// The series of totals over all sources or subscriptions. Its subjects are the names of other
 /// series, such as `event_count`.
 pub const TOTAL: &str = "total";
-/// The most samples that one line reads for all its subjects together. It equals the minutes in a
-/// week. With more subjects, the steps get longer to stay within it.
+/// The series that counts the events of each source.
+pub const EVENT_COUNT: &str = "event_count";
+/// The maximum number of samples that one line reads for all its subjects together. It equals the
+/// minutes in a week. With more subjects, the steps get longer to stay within it.
 const MAX_SAMPLES: i64 = 10_080;
-/// The fewest points of a line. Fewer would not show a trend.
+/// The minimum number of points in a line. Fewer would not show a trend.
 const MIN_POINTS: i64 = 12;
 
 /// The part of a period for which these subjects have samples.

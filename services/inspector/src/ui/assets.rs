@@ -1,5 +1,5 @@
-//! The style, the scripts and the icon are part of the binary. Their addresses contain a hash of
-//! the content, so browsers can cache them forever.
+//! The style sheet, the JavaScript modules and the icon are part of the binary. Their addresses
+//! contain a hash of the content, so browsers can cache them forever.
 
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
@@ -127,7 +127,7 @@ static SCRIPT_FOLDER: LazyLock<String> = LazyLock::new(|| {
     short_hash(&parts.join("\0"))
 });
 
-/// The addresses, in the order of the assets.
+/// The URL paths of the assets, in the order of [`FILES`].
 static PATHS: LazyLock<[String; FILES.len()]> = LazyLock::new(|| {
     FILES
         .each_ref()

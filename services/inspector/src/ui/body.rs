@@ -126,7 +126,8 @@ impl DisplayedBody {
         body
     }
 
-    /// Whether converting has uncovered a credential that is not masked in the stored bytes.
+    /// Whether converting the body, for example from UTF-16, has uncovered a credential that is not
+    /// masked in the stored bytes.
     pub fn is_masked_again(&self) -> bool {
         self.stored.is_none()
     }

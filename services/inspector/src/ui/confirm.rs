@@ -1,13 +1,15 @@
 //! Confirmations, which the console uses wherever it asks before it acts.
 //!
-//! A [`link`] leads to a page with one [`Confirmation`]. With scripts, `confirm.js` shows that page's
-//! form in a dialog instead. Opening the page changes nothing, and the form is an ordinary POST.
+//! A [`link`] leads to a page with one [`Confirmation`]. If JavaScript is on, `confirm.js` shows
+//! that page's form in a dialog instead. Opening the page changes nothing, and the form is an
+//! ordinary POST.
 
 use super::layout::{csrf, full_page};
 use crate::http::{RequestContext, Response};
 use maud::{Markup, Render, html};
 
-/// A question, its consequence, the facts, and a button that repeats the verb.
+/// A form that asks before an action. It explains the consequence, lists details of what is
+/// affected, and has a button that names the action, such as "Delete stripe".
 #[derive(Debug, Default)]
 pub struct Confirmation {
     /// The heading, such as "Delete the source stripe?".
@@ -16,9 +18,9 @@ pub struct Confirmation {
     pub consequence: Markup,
     /// Why the last submission was rejected, if it was.
     pub error: Markup,
-    /// Rows of a name and a value.
+    /// Details of what the action affects, each as a label and a value.
     pub facts: Vec<(&'static str, Markup)>,
-    /// Fields, hidden ones too, and hints.
+    /// The form's visible and hidden fields, with their hints.
     pub fields: Markup,
     /// Where the form is sent.
     pub action: String,
@@ -29,7 +31,7 @@ pub struct Confirmation {
     /// A button for a secondary action. It comes after the main button in the markup, because Enter
     /// presses the first button.
     pub second_button: Markup,
-    /// Makes the button red, and starts with the focus on "Back".
+    /// Whether the action loses data. If so, the button is red, and "Back" has the initial focus.
     pub loses_data: bool,
 }
 

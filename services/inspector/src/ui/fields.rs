@@ -9,9 +9,9 @@ use maud::{Markup, html};
 use serde_json::Value;
 use time::macros::format_description;
 
-/// The longest name of a subscription that the API accepts.
+/// The maximum length of a subscription's name that the API accepts.
 pub const MAX_NAME_LENGTH: usize = 200;
-/// The longest URL of a subscription that the API accepts.
+/// The maximum length of a subscription's URL that the API accepts.
 pub const MAX_URL_LENGTH: usize = 2048;
 
 /// A field with fixed choices.
@@ -255,7 +255,7 @@ pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) ->
     } }
 }
 
-/// A field for filtering a list by time, in UTC. The page's script converts it from and to the
+/// A field for filtering a list by time, in UTC. The page's JavaScript converts it to and from the
 /// reader's time zone.
 pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Markup {
     let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]");
@@ -278,7 +278,7 @@ pub fn button(context: &RequestContext, action: &str, text: &str, class: &str) -
     } }
 }
 
-/// A button that copies the text of an element to the clipboard. Hidden without scripts.
+/// A button that copies the text of an element to the clipboard. It is hidden without JavaScript.
 pub fn copy_icon(id: &str, label: &str) -> Markup {
     html! {
         button.plain.square type="button" data-copy=(id) aria-label=(label) title=(label) hidden {

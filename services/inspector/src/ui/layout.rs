@@ -220,8 +220,8 @@ pub fn tabs<'a>(label: &str, links: impl IntoIterator<Item = (&'a str, &'a str, 
     } }
 }
 
-/// One line of a `ul.findings`: a status in words, and what the reader can do about it.
-pub fn finding(tone: Tone, words: Markup, actions: Markup) -> Markup {
+/// One line of a `ul.status-lines`: a status in words, and what the reader can do about it.
+pub fn status_line(tone: Tone, words: Markup, actions: Markup) -> Markup {
     html! { li { (sign(tone)) div { (words) } div.buttons { (actions) } } }
 }
 
@@ -280,7 +280,7 @@ pub fn saved_warnings(warnings: &[String]) -> Markup {
     }
 }
 
-/// A message with a capital first letter and a full stop, as [`prose`].
+/// Gives a message a capital first letter and a full stop, and renders it with [`prose`].
 pub fn sentence(text: &str) -> Markup {
     let mut out = sentence_case(text);
     if !out.ends_with(['.', '!', '?']) {

@@ -24,7 +24,8 @@ pub enum Param {
     Until,
     /// Where the page begins.
     Cursor,
-    /// The subscription of the open row, in the tabs that have a row for each subscription.
+    /// The subscription of the row whose details are shown, in the tabs where an event has one row
+    /// for each subscription.
     Recipient,
 }
 
@@ -111,7 +112,7 @@ impl Tab {
         self.words().1
     }
 
-    /// Whether its rows are events. Otherwise, each is one event for one subscription.
+    /// Whether the tab's rows are events. Otherwise, each row is one event for one subscription.
     pub fn lists_events(self) -> bool {
         !matches!(self, Self::Failures | Self::Waiting)
     }
@@ -127,8 +128,8 @@ impl ListAddress {
     /// The path of the list without any parameter.
     pub const PATH: &str = "/events";
 
-    /// The list that a request describes: its filters, its page and its open row. The links and
-    /// forms within an event keep all of them.
+    /// The list that a request describes: its filters, its page, and the row whose details are
+    /// shown. The links and forms on an event's page keep all of these.
     pub fn of(query: &Pairs) -> Self {
         let mut all = names(&Param::FILTERS);
         all.extend([Param::Cursor.name(), Param::Recipient.name()]);

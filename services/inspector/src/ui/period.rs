@@ -5,7 +5,6 @@ use hooks_inspector_api::overview::Period;
 use maud::{Markup, html};
 use time::Duration;
 
-/// How long a period is.
 pub fn length(period: Period) -> Duration {
     match period {
         Period::Hour => Duration::HOUR,

@@ -17,9 +17,9 @@ use time::{Duration, OffsetDateTime, Time, UtcOffset};
 /// The size of the picture, in the units of its `viewBox`.
 const WIDTH: f64 = 600.0;
 const HEIGHT: f64 = 120.0;
-/// How many values a line has at most: about one for every three pixels.
+/// The maximum number of values in a line, which is about one for every three pixels.
 pub const MAX_POINTS: i64 = 180;
-/// The shortest span of a line.
+/// The minimum time that a line covers.
 const MIN_SPAN: Duration = Duration::minutes(6);
 /// A line breaks where two values are more than this many steps apart.
 const MAX_GAP_STEPS: f64 = 2.5;
@@ -27,7 +27,7 @@ const MAX_GAP_STEPS: f64 = 2.5;
 const BAR_WIDTH: f64 = 0.7;
 /// The share of its slot that stays free on each side of a bar.
 const BAR_MARGIN: f64 = 0.15;
-/// The least height of a bar's part, so that one failure among thousands is visible.
+/// The minimum height of a bar's part, so that one failure among thousands is visible.
 const MIN_PART_HEIGHT: f64 = 3.0;
 /// The same minimum for sparklines, which are shrunk to the height of a line of text.
 const MIN_SPARK_PART_HEIGHT: f64 = 10.0;
@@ -121,7 +121,7 @@ impl SampledSpan {
     }
 }
 
-/// Into how many slots a period is divided.
+/// The number of slots that a period is divided into.
 fn slot_count(period: Duration) -> i32 {
     match period.whole_days() {
         0 => 30,
@@ -130,7 +130,7 @@ fn slot_count(period: Duration) -> i32 {
     }
 }
 
-/// The time that a plot shows.
+/// The time axis of a plot.
 #[derive(Debug, Clone, Copy)]
 pub struct Axis {
     pub from: OffsetDateTime,
@@ -178,7 +178,7 @@ impl Axis {
         ((at - self.from).as_seconds_f64() / length).clamp(0.0, 1.0)
     }
 
-    /// Renders a time of this axis. The page's script shows it in the reader's time zone.
+    /// Renders a time of this axis. The page's JavaScript shows it in the reader's time zone.
     fn time(self, at: OffsetDateTime) -> Markup {
         let needs_date = self.to - self.from > Duration::hours(25);
         let kind = if needs_date { "day" } else { "clock" };
@@ -215,7 +215,7 @@ impl Axis {
             .take_while(move |at| *at < self.to)
     }
 
-    /// Renders the ticks with their labels. The page's script moves them to the times that are
+    /// Renders the ticks with their labels. The page's JavaScript moves them to the times that are
     /// round in the reader's time zone.
     pub fn ticks(self) -> Markup {
         let distance = self.tick_distance();
@@ -574,7 +574,7 @@ struct Figure<'a> {
 #[derive(Debug)]
 pub struct Plot {
     title: Markup,
-    /// The large number that sums it up.
+    /// The number that sums up the plot, which is shown in large type.
     headline: Option<String>,
     legend: Markup,
     picture: Markup,

@@ -13,7 +13,7 @@ pub struct TaskPage<'a> {
     pub title: &'a str,
     /// The left column, which begins with the heading.
     pub work: Markup,
-    /// What the right column is, for screen readers.
+    /// The label of the right column, for screen readers.
     pub effect_label: &'a str,
     pub effect: Markup,
 }
@@ -38,8 +38,8 @@ pub fn section(label: &str, content: Markup) -> Markup {
     html! { section { h2.label { (label) } (content) } }
 }
 
-/// The button that sends a form to `action` for a new preview. With scripts it is hidden, and every
-/// change of the form updates the element with the id `preview`.
+/// The button that sends a form to `action` for a new preview. If JavaScript is on, it is hidden,
+/// and every change of the form updates the element with the id `preview`.
 pub fn preview_button(action: &str) -> Markup {
     html! {
         button.large.unscripted formaction=(action) formnovalidate data-previews { "Update preview" }

@@ -20,7 +20,8 @@ pub fn to_the_second(at: impl Into<OffsetDateTime>) -> String {
 /// A time that is less than this far away is "just now", as in `times.js`.
 const JUST_NOW_SECONDS: i64 = 3;
 
-/// How long ago, or in how long. The page's script updates it in the same words.
+/// A time relative to `now`, such as `10 min ago` or `in 90 s`. The page's JavaScript updates it in
+/// the same words.
 pub fn age_text(at: OffsetDateTime, now: OffsetDateTime) -> String {
     let seconds = (now - at).whole_seconds();
     if seconds.abs() < JUST_NOW_SECONDS {
@@ -34,7 +35,7 @@ pub fn age_text(at: OffsetDateTime, now: OffsetDateTime) -> String {
     }
 }
 
-/// How long ago or in how long, with the exact time as its title.
+/// Renders a time such as `10 min ago` or `in 90 s`, with the exact time as its tooltip.
 pub fn time_ago(at: impl Into<OffsetDateTime>) -> Markup {
     let at = at.into();
     let exact = format!("{} UTC", to_the_second(at));
@@ -45,7 +46,8 @@ pub fn time_ago(at: impl Into<OffsetDateTime>) -> Markup {
     }
 }
 
-/// In how long something is due, or `now`. Unlike [`time_ago`], it never turns into an age.
+/// Renders when something is due, such as `in 90 s` or `now`. Unlike [`time_ago`], it never turns
+/// into an age.
 pub fn time_until(at: OffsetDateTime) -> Markup {
     let now = OffsetDateTime::now_utc();
     let is_due = (at - now).whole_seconds() < JUST_NOW_SECONDS;
@@ -55,21 +57,22 @@ pub fn time_until(at: OffsetDateTime) -> Markup {
     } }
 }
 
-/// The exact time. The page's script shows it in the reader's time zone and keeps UTC as the title.
+/// Renders the exact time. The page's JavaScript shows it in the reader's time zone, and keeps UTC
+/// as the tooltip.
 pub fn date_time(at: impl Into<OffsetDateTime>) -> Markup {
     let at = at.into();
     let text = format!("{} UTC", to_the_second(at));
     html! { time datetime=(Timestamp(at)) title=(text) data-local="date" { (text) } }
 }
 
-/// [`date_time`], whose date the page's script replaces with `Today` where it can.
+/// Like [`date_time`], but the page's JavaScript replaces today's date with `Today`.
 pub fn recent_time(at: OffsetDateTime) -> Markup {
     let text = format!("{} UTC", to_the_second(at));
     html! { time datetime=(Timestamp(at)) title=(text) data-local="recent" { (text) } }
 }
 
-/// The time of day, with the date unless it is today. The page's script shows it in the reader's
-/// time zone.
+/// The time of day, with the date unless it is today. The page's JavaScript shows it in the
+/// reader's time zone.
 pub fn short_time(at: OffsetDateTime) -> Markup {
     let format = if at.date() == OffsetDateTime::now_utc().date() {
         format_description!("[hour]:[minute]:[second]")
@@ -106,7 +109,7 @@ pub fn date_and_age_or(at: Option<impl Into<OffsetDateTime>>, otherwise: &str) -
     }
 }
 
-/// How a status looks. Each tone has its own sign, so that nobody needs to tell colours apart.
+/// How a status looks. Each tone has its own icon, so that nobody needs to tell colours apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tone {
     /// Done, or running as it should.
@@ -149,7 +152,7 @@ pub fn sign(tone: Tone) -> Markup {
     styled_icon(tone.icon(), &format!("sign {}", tone.class()))
 }
 
-/// A status: its sign, then its words.
+/// Renders a status as its tone's icon, followed by its words.
 pub fn status(tone: Tone, words: impl Render) -> Markup {
     html! { span.state { (sign(tone)) " " (words) } }
 }

@@ -14,7 +14,7 @@ create table fixture.kinds (number int, kind text, headers bytea);
 -- For each subscription: deliveries sent, how many of the newest are pending, and one in how many
 -- has failed.
 create table fixture.subscriptions (id text, source text, first bigint, last bigint,
-    owed int, failing int, state text);
+    backlog int, failing int, state text);
 insert into fixture.subscriptions values
     ('sub_busy', 'alpha', 280001, 600000, 100, 500, 'active'),
     ('sub_down', 'alpha', 520001, 600000, 1000, 2, 'active'),

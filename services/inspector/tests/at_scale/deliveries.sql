@@ -19,7 +19,7 @@ join fixture.sources m on m.source = w.source
 cross join lateral generate_series(w.first, w.last) n
 cross join lateral (select began + n * (interval '20 days' / m.events) as at) e
 cross join lateral (select case
-    when n > w.last - w.owed then 'pending'
+    when n > w.last - w.backlog then 'pending'
     when n % w.failing = 0 then 'failed'
     when n % 997 = 0 then 'cancelled'
     else 'delivered' end as state) s

@@ -208,7 +208,7 @@ async fn failed_deliveries_return_with_the_current_key() {
             replay_both().await;
         }
 
-        // One has the turn, and the changed key makes the next claim pass it to the earlier event.
+        // One is the head, and the changed key lets the next claim advance to the earlier event.
         let counts = "select array[count(*), count(distinct key_hash), count(next_attempt_at)]
             from deliveries
             where subscription_id = $1 and state = 'pending'

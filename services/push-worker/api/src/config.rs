@@ -28,13 +28,13 @@ pub struct PushSettings {
     pub connect_timeout: Duration,
     /// How many deliveries one worker may have claimed at the same time.
     pub concurrency: usize,
-    /// How many database connections one process opens at most.
+    /// The maximum number of database connections that one process opens.
     pub max_connections: u32,
-    /// The keys that the inspector reads too.
+    /// The settings that the inspector reads too.
     pub delivery: DeliverySettings,
     /// The retention of finished deliveries and their attempts.
     pub history: Duration,
-    /// How long events are stored if a subscription has not received them.
+    /// How long events are kept for a subscription that has not received them yet.
     pub backlog_limit: Duration,
     /// The time between maintenance runs.
     pub maintenance_every: Duration,
@@ -143,7 +143,7 @@ pub struct TimeLimits {
 }
 
 impl TimeLimits {
-    /// Reads the keys from the section `push`.
+    /// Reads the time limits from the section `push`.
     pub fn read(table: &ConfigTable<'_>) -> Self {
         let defaults = Self::default();
         let duration = |key, default| table.duration(key).unwrap_or(default);
@@ -179,8 +179,8 @@ pub struct DeliverySettings {
     pub allow_destinations: Vec<String>,
     /// The URL of the proxy for requests to receivers.
     pub proxy: Option<String>,
-    /// Names with their subdomains, addresses and address ranges that are reached without the
-    /// proxy.
+    /// The hosts that are reached without the proxy: domains (with their subdomains), addresses and
+    /// address ranges.
     pub no_proxy: Vec<String>,
 }
 
@@ -207,7 +207,7 @@ pub fn parse_destinations(entry: &str) -> Result<Vec<String>, FieldError> {
 }
 
 impl DeliverySettings {
-    /// Reads these keys of the section, and leaves the others alone.
+    /// Reads these settings from the section `push`, and ignores its other keys.
     pub fn read(table: &ConfigTable<'_>) -> Self {
         let retry = match table.value("retry") {
             None => RetrySchedule::default(),

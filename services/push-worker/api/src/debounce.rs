@@ -13,7 +13,7 @@ use std::time::Duration;
 const PERIODS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(1);
 const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
 
-/// How long a delivery waits for a newer event with its key.
+/// How long a delivery waits for a newer event with the same ordering key.
 ///
 /// It is written like `30s`, which PostgreSQL also reads as an interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

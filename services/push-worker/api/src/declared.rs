@@ -1,6 +1,6 @@
-//! Reads the subscriptions in `hooks.yaml` (`push.subscriptions`). Only `hooksctl subscriptions
-//! apply` expands their variables and reads their files, so the services start without the
-//! receivers' credentials.
+//! Reads the subscriptions that are *declared* in `hooks.yaml`, under `push.subscriptions`. Only
+//! `hooksctl subscriptions apply` expands their variables and reads their files, so the services
+//! start without the receivers' credentials.
 
 use crate::config::PushSettings;
 use crate::encrypted::MASK;
@@ -49,7 +49,7 @@ fn literal_members(members: Members) -> Validation<Members> {
     // This finds references that no environment can satisfy, such as `${1}`.
     expand(&members, &|_| Some(String::new())).map_err(|error| vec![error])?;
 
-    Ok(members.into_iter().filter_map(literal).collect())
+    Ok(members.into_iter().filter_map(keep_if_literal).collect())
 }
 
 /// Reads all subscriptions. `prepare` turns the keys of an entry into the members that the API
@@ -143,9 +143,9 @@ fn unknown_key_error(name: &str, valid_keys: &[String]) -> FieldError {
     hooks_core::api::body::unknown(name, &valid_keys)
 }
 
-/// Returns None for a key whose value needs a variable or a file. `source` and `url` are required,
-/// so they get a valid placeholder instead.
-fn literal((name, value): (String, Value)) -> Option<(String, Value)> {
+/// Returns a member unchanged, or None if its value needs a variable or a file. `source` and `url`
+/// are required, so they get a valid placeholder instead.
+fn keep_if_literal((name, value): (String, Value)) -> Option<(String, Value)> {
     let has_file = match name.as_str() {
         "transform_file" => true,
         "tls" => TLS_FILES
@@ -250,7 +250,7 @@ fn parse_typed_members(members: &mut Members) {
     }
 }
 
-/// Whether a source is in the file, is built in, or may be created in the inspector.
+/// Whether a source is in hooks.yaml, is built in, or may be a managed source.
 fn may_exist(config: &Config, source: &str) -> bool {
     let may_be_managed = config.managed_sources && hooks_core::config::check_name(source).is_ok();
     config.file_sources().contains_key(source) || source == SYSTEM_SOURCE || may_be_managed

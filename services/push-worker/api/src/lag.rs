@@ -5,42 +5,42 @@ use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The most open deliveries of a subscription that `lag.sql` counts (ADR 31).
+/// `lag.sql` stops counting a subscription's open deliveries at this number (ADR 31).
 const MAX_COUNTED_OPEN: i64 = 10_000;
 
 /// How many events a subscription still has to get, and the age of the oldest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct Lag {
-    /// The events that wait, with or without a delivery.
+    /// The number of events that the subscription has yet to receive.
     pub events: i64,
-    /// Whether there may be fewer: a filter has yet to be applied, or over 10,000 deliveries are
-    /// open.
+    /// Whether `events` may be too high, because a filter has yet to be applied or because more
+    /// than 10,000 deliveries are open.
     pub is_upper_bound: bool,
-    /// Seconds since the oldest of them arrived. With `debounce`, since its period ended; null
-    /// if all only wait for their period.
+    /// The age of the oldest waiting event, in seconds. With `debounce`, the age counts from the
+    /// end of the event's debounce period, and is null if no event has reached that point.
     pub oldest_seconds: Option<f64>,
-    /// Set while the subscription is lagging: an event has waited 15 minutes for its first attempt.
-    /// Null in a sum.
+    /// Why the subscription is lagging, which means that an event has waited 15 minutes for its
+    /// first attempt. Null if it isn't lagging, and in the total of several subscriptions.
     pub limited_by: Option<LagCause>,
 }
 
 impl Lag {
-    /// For a subscription with `debounce`: whether events are pending, but all of them are only
-    /// waiting for their debounce period to end.
+    /// Whether a subscription with `debounce` has waiting events, all of which are still within
+    /// their debounce period.
     pub fn only_waits_for_period(&self) -> bool {
         self.events > 0 && self.oldest_seconds.is_none()
     }
 
     /// Whether `events` is an upper bound only because a filter has yet to be applied, and not
     /// because there were too many to count.
-    fn is_unfiltered(&self) -> bool {
+    fn awaits_filtering(&self) -> bool {
         self.is_upper_bound && self.events <= MAX_COUNTED_OPEN
     }
 
     /// Returns the text to show before the number of events: `up to ` if the backlog is too long to
     /// count, and otherwise an empty string.
     pub fn qualifier(&self) -> &'static str {
-        if self.is_upper_bound && !self.is_unfiltered() {
+        if self.is_upper_bound && !self.awaits_filtering() {
             "up to "
         } else {
             ""
@@ -50,7 +50,7 @@ impl Lag {
     /// Returns the text to show after the number of events, if a filter may still exclude some of
     /// them.
     pub fn note(&self) -> Option<&'static str> {
-        self.is_unfiltered().then_some("before filtering")
+        self.awaits_filtering().then_some("before filtering")
     }
 }
 

@@ -11,19 +11,19 @@ use url::form_urlencoded::byte_serialize;
 const MAX_CODE_BYTES: usize = 64;
 /// The JSON pointers at which to look for an error's explanation: first the field of RFC 6749, then
 /// Okta's, then those of API gateways.
-const DESCRIPTIONS: [&str; 4] = [
+const DESCRIPTION_POINTERS: [&str; 4] = [
     "/error_description",
     "/errorSummary",
     "/error/message",
     "/message",
 ];
 
-/// The id and the secret of a client.
+/// The id and the secret of an OAuth2 client.
 #[derive(Clone, Copy, derive_more::Debug)]
 pub struct ClientCredentials<'a> {
-    /// The `client_id`.
+    /// The client's public identifier, which OAuth2 calls `client_id`.
     pub id: &'a str,
-    /// The `client_secret`.
+    /// The client's password, which OAuth2 calls `client_secret`.
     #[debug(skip)]
     pub secret: &'a str,
 }
@@ -80,7 +80,7 @@ pub fn error_code(response: &Value, secrets: &Secrets) -> Option<String> {
 
 /// Returns the server's explanation of an error. Only administrators may see it.
 pub fn error_description(response: &Value, secrets: &Secrets) -> Option<String> {
-    let description = DESCRIPTIONS
+    let description = DESCRIPTION_POINTERS
         .iter()
         .find_map(|path| response.pointer(path)?.as_str());
     let sentence = response["error"]

@@ -1,5 +1,5 @@
-//! Ordering keys: the setting, the key of an event, and its hash. Workers and the inspector must
-//! agree on all three.
+//! Ordering keys: parses the setting, finds an event's key, and hashes that key. Workers and the
+//! inspector must do all three in the same way.
 //!
 //! Keys limit head-of-line blocking: a failing delivery holds up only later deliveries with the
 //! same key.
@@ -139,10 +139,10 @@ fn hash_value(subscription_id: &str, value: &str) -> Option<Uuid> {
     Uuid::from_slice(&digest[..size_of::<Uuid>()]).ok()
 }
 
-/// How the deliveries of a subscription get their keys.
+/// How the deliveries of a subscription get their ordering keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyRule {
-    /// Each event has its key in the fields of `ordering_key`.
+    /// Each event's key is read from the fields that `ordering_key` names.
     Fields(OrderingKey),
     /// With `debounce` alone, all events have the same key.
     SameForAll,

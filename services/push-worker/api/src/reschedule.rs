@@ -19,7 +19,7 @@ pub const MAX_EXTRA_ATTEMPTS: i32 = 20;
 
 hooks_core::statements! {
     /// Lists the pending deliveries that have been tried or wait for `Retry-After`, oldest first.
-    WAITING =
+    WAITING_FOR_RETRY =
         "select id from hooks_relay.deliveries
          where subscription_id = $subscription and state = 'pending'
              and (hooks_relay.retry_budget_used(deliveries) > 0 or retry_after_until > now())
@@ -32,7 +32,7 @@ hooks_core::statements! {
     /// Starts a new retry cycle for deliveries, and makes them due a microsecond apart so that they
     /// keep their order. Locks them in the same order as the workers' recorders do, to avoid
     /// deadlocks.
-    RESTART =
+    RESTART_CYCLE =
         "update hooks_relay.deliveries delivery
          set cycle_attempts = 0, unsent = 0, due_reason = 'replay', retry_after_until = null,
              next_attempt_at = statement_timestamp()
@@ -72,7 +72,7 @@ enum RescheduleMode {
 /// # Errors
 /// If a statement fails. Earlier batches stay committed, and the call can be repeated.
 pub async fn restart(connection: &Connection, subscription: &str) -> Result<u64, Error> {
-    let query = query!(WAITING {
+    let query = query!(WAITING_FOR_RETRY {
         subscription,
         max_extra_attempts: i32::MAX
     });
@@ -112,7 +112,7 @@ pub async fn end_outage(
             .await
         }
         Outage::Long => {
-            let query = query!(WAITING {
+            let query = query!(WAITING_FOR_RETRY {
                 subscription,
                 max_extra_attempts
             });
@@ -122,7 +122,7 @@ pub async fn end_outage(
     }
 }
 
-/// Changes the deliveries whose `id` is in `rows`, batch by batch.
+/// Makes the deliveries whose `id` is in `rows` due, batch by batch.
 async fn make_due(
     connection: &Connection,
     subscription: &str,
@@ -136,7 +136,9 @@ async fn make_due(
         let batch = async {
             connection.run(query!(LOCK_CURSOR { subscription })).await?;
             match change {
-                RescheduleMode::NewCycle => connection.run(query!(RESTART { delivery_ids })).await,
+                RescheduleMode::NewCycle => {
+                    connection.run(query!(RESTART_CYCLE { delivery_ids })).await
+                }
                 RescheduleMode::ExtraAttempt => {
                     connection.run(query!(RETRY_EARLY { delivery_ids })).await
                 }

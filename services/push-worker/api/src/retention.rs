@@ -22,21 +22,22 @@ pub const AUDIT: &str = "inspector.audit_retention";
 /// The default retention of the audit log, which covers a yearly audit.
 const DEFAULT_AUDIT_RETENTION: Duration = Duration::from_secs(400 * 86_400);
 
-/// How many conflicts a warning names. One changed key can concern thousands of sources.
+/// The maximum number of conflicts that a warning lists. Changing one setting can cause a conflict
+/// for thousands of sources.
 const MAX_NAMED_CONFLICTS: usize = 5;
 
 hooks_core::statements! {
     /// Reads the last recorded retention of every source.
-    OF_SOURCES =
+    SOURCE_RETENTIONS =
         "select name, extract(epoch from retention)::float8 as seconds from hooks_relay.sources";
     /// Reads the other retentions that the services have recorded.
-    OF_SETTINGS =
+    RETENTION_SETTINGS =
         "select name, extract(epoch from retention)::float8 as seconds
          from hooks_relay.retention_settings";
 }
 
-/// Reads `audit_retention` from the section `inspector`. Maintenance applies it, so it is defined
-/// here.
+/// Reads `audit_retention` from the section `inspector`. The function is in this crate because the
+/// push-worker needs it too: its maintenance deletes the old rows of the audit log.
 pub fn read_audit_retention(inspector: &ConfigTable<'_>) -> Retention {
     inspector
         .parsed("audit_retention", Retention::parse)
@@ -48,7 +49,7 @@ pub fn read_audit_retention(inspector: &ConfigTable<'_>) -> Retention {
 /// # Errors
 /// If the database cannot be read.
 pub async fn last_used(connection: &Connection) -> Result<Option<Retention>, StoreError> {
-    let settings = read_recorded(connection, query!(OF_SETTINGS)).await?;
+    let settings = read_recorded(connection, query!(RETENTION_SETTINGS)).await?;
     Ok(settings.get(Retention::KEY).copied())
 }
 
@@ -62,11 +63,11 @@ pub enum OnConflict {
     TrustFile,
 }
 
-/// The retentions that apply.
+/// How long each kind of data is kept, after comparing the file with the database.
 #[derive(Debug)]
 pub struct Retentions {
     by_source: HashMap<String, Retention>,
-    /// The retention of sources without a row, such as `hooks.system`.
+    /// The retention of sources without a row in the table `sources`, such as `hooks.system`.
     default: Retention,
     /// How long to keep events that a subscription has yet to receive, counted from their arrival.
     pub backlog_limit: Duration,
@@ -93,7 +94,7 @@ impl Retentions {
     ) -> Result<Self, StoreError> {
         let mut comparison = RetentionComparison {
             on_conflict,
-            settings: read_recorded(connection, query!(OF_SETTINGS)).await?,
+            settings: read_recorded(connection, query!(RETENTION_SETTINGS)).await?,
             conflicts: Vec::new(),
         };
 
@@ -103,7 +104,7 @@ impl Retentions {
         let audit = comparison.setting(AUDIT, audit);
 
         let snapshot = SourcesSnapshot::load(config, connection, None).await?;
-        let mut by_source = read_recorded(connection, query!(OF_SOURCES)).await?;
+        let mut by_source = read_recorded(connection, query!(SOURCE_RETENTIONS)).await?;
         for source in snapshot.iter() {
             let subject = format!("the retention of {}", source.name);
             let recorded = by_source.get(&source.name).copied();

@@ -21,7 +21,7 @@ impl Default for RetrySchedule {
 }
 
 impl RetrySchedule {
-    /// The most attempts that a schedule may allow. It limits how many rows a delivery adds to
+    /// The maximum number of attempts in a schedule. It limits how many rows a delivery adds to
     /// `attempts` in one pass through the schedule.
     pub const MAX_ATTEMPTS: usize = 100;
 

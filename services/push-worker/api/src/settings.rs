@@ -44,8 +44,8 @@ pub struct SubscriptionSettings {
     /// Renew the provider's signature when it is too old for the provider's SDK. Only with
     /// `signing: hooks`.
     pub renew_signatures: bool,
-    /// The most concurrent requests, 1 to 1,000. The relay starts with 10, and sends more only if
-    /// the receiver keeps up.
+    /// The maximum number of concurrent requests, 1 to 1,000. The relay starts with 10, and sends
+    /// more only if the receiver keeps up.
     pub max_in_flight: i32,
     /// Requests per second.
     pub rate: Option<f32>,
@@ -144,7 +144,7 @@ impl Default for SubscriptionSettings {
 /// encrypted settings are not included: see [`SubscriptionSettings::with_encrypted`].
 #[derive(Debug, Clone)]
 pub struct StoredSettings {
-    /// The settings, with the default in place of a value that cannot be used.
+    /// The settings, in which defaults replace the values that cannot be used.
     pub settings: SubscriptionSettings,
     /// The name of the first column whose value cannot be used.
     pub unusable: Option<String>,
@@ -319,9 +319,9 @@ impl SubscriptionSettings {
         }
     }
 
-    /// Returns the format of alerts, which is never `auto`. Returns None for a source other than
-    /// `hooks.system`, or if a script builds the request. Needs the whole URL and the encrypted
-    /// settings.
+    /// Returns the format in which alerts are sent, which is never `auto`. Returns None for a
+    /// source other than `hooks.system`, or if a script builds the request. `self` must have the
+    /// unmasked URL and the encrypted settings.
     pub fn alert_format(&self, source: &str) -> Option<AlertFormat> {
         if source != SYSTEM_SOURCE || self.transform.is_some() {
             return None;

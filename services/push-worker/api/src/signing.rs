@@ -23,7 +23,7 @@ pub enum SigningScheme {
 }
 
 impl SigningScheme {
-    /// Returns the spelling in JSON, in hooks.yaml and in the database.
+    /// Returns the scheme's name, as it is written in JSON, hooks.yaml and the database.
     pub fn as_str(&self) -> &str {
         match self {
             Self::Hooks => "hooks",

@@ -157,7 +157,8 @@ impl ShortLivedSignature {
         Self::with_lifetime(lifetime)
     }
 
-    /// The timeout that such a subscription needs, unless `attempt_timeout` is short enough.
+    /// The timeout that a subscription with this signature needs. None if `attempt_timeout` is
+    /// already short enough.
     pub fn needed_timeout(self, limits: &TimeLimits) -> Option<Timeout> {
         (limits.attempt_timeout > SHORT_TIMEOUT.0).then_some(SHORT_TIMEOUT)
     }
@@ -173,7 +174,7 @@ impl ShortLivedSignature {
     }
 }
 
-/// What to do about requests that time out.
+/// Returns advice for a user whose requests time out.
 pub fn advice(timeout: Duration, signature: Option<ShortLivedSignature>) -> String {
     let raising = match signature {
         Some(signature) => signature.explanation(),

@@ -28,8 +28,8 @@ const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(300);
 /// TLS sessions are shared only between clones of the same client.
 #[derive(Clone, derive_more::Debug)]
 pub struct TlsClient {
-    /// Unique in this process. It is part of the pool's key, which keeps clients' connections
-    /// apart.
+    /// Identifies the client within this process. It is part of [`PoolKey`], which keeps the
+    /// connections of different clients apart.
     id: u64,
     #[debug(skip)]
     connector: TlsConnector,
@@ -103,7 +103,7 @@ impl Route {
         })
     }
 
-    fn key(&self) -> PoolKey {
+    fn pool_key(&self) -> PoolKey {
         PoolKey {
             tls: self.tls,
             host: self.host.clone(),
@@ -122,7 +122,7 @@ pub enum ConnectError {
     /// Connecting failed for every address. Contains the address that got furthest, and its error.
     #[error("cannot connect to {0}: {1}")]
     Tcp(SocketAddr, io::Error),
-    /// The handshake failed.
+    /// The TLS handshake failed.
     #[error("TLS failed: {0}")]
     Tls(io::Error),
     /// The name of the proxy did not resolve.
@@ -218,12 +218,12 @@ impl Connector {
     pub async fn reuse(&self, route: &Route) -> Option<Connection> {
         let is_valid_peer =
             |peer| self.proxy_for(route).is_some() || route.addresses.contains(&peer);
-        self.pool.take(&route.key(), is_valid_peer).await
+        self.pool.take(&route.pool_key(), is_valid_peer).await
     }
 
     /// Returns a connection to the pool.
     pub fn return_to_pool(&self, route: &Route, connection: Connection) {
-        self.pool.put(route.key(), connection);
+        self.pool.put(route.pool_key(), connection);
     }
 
     /// Opens a new connection to the receiver, or to the proxy.

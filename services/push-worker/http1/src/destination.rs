@@ -19,9 +19,9 @@ pub const LOOPBACK: [IpAddr; 2] = [
     IpAddr::V6(Ipv6Addr::LOCALHOST),
 ];
 
-/// The metadata services of clouds, which hand out a machine's credentials and configuration.
-/// Blocking ranges is not enough for them: Azure's address looks public, and the others lie in
-/// ranges that operators may allow for other reasons.
+/// The addresses of cloud metadata services, which hand out a machine's credentials and
+/// configuration. Blocking ranges is not enough for these services: Azure's address looks public,
+/// and the others lie in ranges that operators may allow for other reasons.
 const METADATA: [IpAddr; 13] = [
     // Most clouds, and the credentials of containers in Amazon ECS and EKS.
     IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),

@@ -105,7 +105,7 @@ impl PemSettings<'_> {
     /// in `ca` or `cert`, because users can read those fields back.
     ///
     /// # Errors
-    /// The first problem of `ca`, `cert` and `key`.
+    /// If `ca`, `cert` or `key` is invalid.
     pub fn check(&self) -> Result<(), PemError> {
         for (field, text) in [(PemField::Ca, self.ca), (PemField::Cert, self.cert)] {
             if text.is_some_and(|text| text.contains("PRIVATE KEY-----")) {
@@ -123,7 +123,7 @@ impl PemSettings<'_> {
     /// session would reuse another client's certificate and skip the verification of the server.
     ///
     /// # Errors
-    /// The first problem of `ca`, `cert` and `key`.
+    /// If `ca`, `cert` or `key` is invalid.
     pub fn connector(&self) -> Result<TlsConnector, PemError> {
         self.build_connector(RootCertStore::empty())
     }
@@ -131,7 +131,7 @@ impl PemSettings<'_> {
     /// Builds a client like [`Self::connector`], but `ca` adds to the system trust store.
     ///
     /// # Errors
-    /// The first problem of `ca`, `cert` and `key`.
+    /// If `ca`, `cert` or `key` is invalid.
     pub fn connector_with_machine_roots(&self) -> Result<TlsConnector, PemError> {
         self.build_connector(RootCertStore::clone(&machine_roots()))
     }

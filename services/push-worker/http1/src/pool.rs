@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 /// How long to keep an idle connection. Servers close theirs after 5 s or more by default. A
 /// shorter time avoids sending requests on connections that the server is closing.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
-/// The maximum number of idle connections to one receiver. It is the highest `max_in_flight`.
+/// The maximum number of idle connections to one receiver. It equals the highest `max_in_flight`
+/// that a subscription can have.
 const MAX_PER_RECEIVER: usize = 1_000;
 
 /// What requests must have in common to share a connection.
@@ -19,8 +20,8 @@ pub struct PoolKey {
     pub tls: bool,
     pub host: String,
     pub port: u16,
-    /// A connection stays bound to the client certificate and the trusted CAs of its handshake, so
-    /// no other TLS client may use it.
+    /// A connection stays bound to the client certificate and the trusted CAs of its TLS handshake,
+    /// so no other TLS client may use it.
     pub tls_client_id: Option<u64>,
 }
 

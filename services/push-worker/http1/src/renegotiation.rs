@@ -51,7 +51,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for RenegotiationGuard<S> {
             return read;
         }
 
-        let has_given_up = match &read {
+        let has_server_closed = match &read {
             Poll::Pending => {
                 // In TLS 1.2, if a read queues output without failing, that output is the refusal.
                 if !had_output && self.session().wants_write() {
@@ -72,7 +72,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for RenegotiationGuard<S> {
             }
         };
 
-        if has_given_up {
+        if has_server_closed {
             Poll::Ready(Err(io::Error::other(Renegotiation)))
         } else {
             read

@@ -120,7 +120,7 @@ pub async fn send<S: Io>(mut stream: S, head: &[u8], body: &[u8]) -> Result<Resp
         }
     };
 
-    // If both have failed, the failed write is the cause.
+    // If both writing and reading have failed, the failed write is the cause.
     if read_result.is_err()
         && let Some(Err(write_error)) = write_result
     {
@@ -266,7 +266,8 @@ fn parse_head(response: &httparse::Response<'_, '_>) -> ResponseHead {
 /// What a head says about the end of its body (RFC 9112, section 6.3).
 struct BodyEnd {
     framing: Framing,
-    /// False if it is ambiguous where the next response would start.
+    /// Whether the connection can be reused. It can't if it is ambiguous where the next response
+    /// would start.
     allows_reuse: bool,
 }
 

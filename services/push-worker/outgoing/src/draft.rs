@@ -17,8 +17,8 @@ use url::Url;
 /// The `User-Agent` of pushed requests whose event has none.
 pub const USER_AGENT: &str = concat!("hooks/", env!("CARGO_PKG_VERSION"));
 
-/// A request under construction. It still lacks the plan's headers and the relay's signatures,
-/// which [`Draft::finish`] adds.
+/// A request under construction. It still lacks the headers of the [`RequestPlan`] and the relay's
+/// signatures, which [`Draft::finish`] adds.
 #[derive(derive_more::Debug)]
 pub struct Draft {
     /// The destination, with the path and query to send. It has the origin of the plan's URL.
@@ -37,9 +37,9 @@ pub struct Draft {
 pub struct Script<'a> {
     /// The pool of child processes that run scripts.
     pub runner: &'a Runner,
-    /// The name of the script's queue. Scripts with the same key run one after another.
+    /// The name of the script's queue. Scripts in the same queue run one after another.
     pub key: &'a str,
-    /// The JavaScript.
+    /// The script's source code.
     #[debug(skip)]
     pub text: &'a str,
     /// How long to wait for a free child process.
@@ -106,8 +106,8 @@ impl Draft {
         self
     }
 
-    /// Runs a script, which sees none of the sender's credentials. Removes the provider's signature
-    /// if the script breaks it. After an error, the caller must not send anything.
+    /// Runs a script, which sees none of the provider's credentials. Removes the provider's
+    /// signature if the script breaks it. After an error, the caller must not send anything.
     pub async fn transform(
         self,
         event: &OutgoingEvent<'_>,

@@ -71,7 +71,7 @@ pub struct RequestPlan {
     pub preserve_method: bool,
     /// Appends the event's path and query to `url`.
     pub preserve_path: bool,
-    /// Also sends the sender's credentials. Scripts never see them.
+    /// Also sends the provider's credentials. Scripts never see them.
     pub forward_credentials: bool,
     /// Also sends the headers that proxies in front of the relay have added.
     pub keep_proxy_headers: bool,

@@ -67,7 +67,7 @@ impl SubPath {
     /// # Errors
     /// When the path could lead outside the path of `url`.
     pub fn append_to(&self, url: &Url) -> Result<Url, UnsafePath> {
-        check(&self.path)?;
+        check_path(&self.path)?;
 
         let mut joined = url.clone();
         let rest = self.path.strip_prefix('/').unwrap_or(&self.path);
@@ -109,7 +109,7 @@ fn may_append(pair: &str, base_query: &str) -> bool {
         .any(|part| is_override_parameter(&name(part)))
 }
 
-fn check(path: &str) -> Result<(), UnsafePath> {
+fn check_path(path: &str) -> Result<(), UnsafePath> {
     let decoded: Vec<u8> = percent_decode_str(path).collect();
     if decoded.contains(&b'\\') {
         Err(UnsafePath::Backslash)

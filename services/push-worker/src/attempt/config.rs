@@ -25,8 +25,8 @@ pub struct WorkerConfig {
     pub sender: Arc<dyn Sender>,
     /// The base of the links in system events.
     pub public_url: Option<String>,
-    /// The sources that `hooks.yaml` pauses. For managed sources, claims read that from the table
-    /// `sources`.
+    /// The sources that `hooks.yaml` pauses. Claims find paused managed sources in the table
+    /// `sources` instead.
     pub paused_sources: Vec<String>,
 }
 

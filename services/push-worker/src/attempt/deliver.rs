@@ -51,7 +51,8 @@ const WAIT_FOR_SECRETS: Duration = Duration::from_millis(500);
 pub struct Deliverer {
     pub network: Network,
     pub scripts: Scripts,
-    /// Used to load large bodies, and for the rechecks of attempts that start late (`recheck.rs`).
+    /// The connections for loading large bodies, and for checking a claim again if its attempt
+    /// starts late (`recheck.rs`).
     pub pool: Pool,
     pub large_bodies: BodyMemory,
     pub spans: Spans,
@@ -102,7 +103,7 @@ fn finish(
     result.admin_error = None;
 
     // An unsent failure says nothing about the receiver, so it must not affect the window. Dropping
-    // the pending sample tells the window not to expect a result.
+    // `pending_sample` tells the window not to expect a result.
     let pending_sample = if result.sent {
         job.pending_sample
     } else {
@@ -166,7 +167,7 @@ async fn prepare<'a>(
     let scripts = &deliverer.scripts;
     let subscription = &job.subscription;
 
-    let mut event = whole_event(&deliverer.pool, &deliverer.large_bodies, job).await?;
+    let mut event = load_whole_event(&deliverer.pool, &deliverer.large_bodies, job).await?;
 
     // The script runs before the attempt's time limit starts, so that waiting for a free child
     // process cannot cause a timeout.
@@ -236,7 +237,7 @@ async fn renew_signature(
 
 /// Returns the event with its body. Claims don't load large bodies, so this waits until there is
 /// enough memory for such a body, and then loads it.
-async fn whole_event(
+async fn load_whole_event(
     pool: &Pool,
     large_bodies: &BodyMemory,
     job: &Job,
@@ -282,7 +283,7 @@ async fn whole_event(
 }
 
 /// Returns how much of the lease would be left after a whole attempt and the margin for recording
-/// it. None if the rest of the lease is too short for both.
+/// it. Returns None if the rest of the lease is too short for the attempt and the margin.
 fn spare_lease(job: &Job) -> Option<Duration> {
     let subscription = &job.subscription;
     let needed = subscription.timeout + subscription.config.push.limits.margin;

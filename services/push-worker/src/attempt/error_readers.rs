@@ -17,7 +17,7 @@ const MAX_ERROR_READERS: usize = 2;
 #[derive(Debug)]
 pub struct RecordedError {
     pub response: Vec<u8>,
-    /// Equal for responses with the same error, so that failures can be grouped.
+    /// A hash that is equal for responses with the same error, so that failures can be grouped.
     pub key: Option<i64>,
 }
 

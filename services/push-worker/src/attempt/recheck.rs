@@ -47,7 +47,7 @@ pub struct Recheck {
 #[derive(Debug)]
 struct SharedRead {
     began: Instant,
-    /// None if the read failed.
+    /// What the read has found, or None if it failed.
     snapshot: Option<RecheckSnapshot>,
 }
 

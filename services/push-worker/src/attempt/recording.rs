@@ -2,7 +2,8 @@
 
 use hooks_outgoing::handler_error::is_error;
 
-/// The most bytes of a response that are stored. The database schema has the same limit.
+/// The maximum number of bytes that are stored of a response. The database schema has the same
+/// limit.
 pub const MAX_STORED_RESPONSE_BYTES: usize = 1024;
 
 /// Which responses to a request are recorded as handler errors, and how much of them is stored.

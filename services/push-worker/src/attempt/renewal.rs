@@ -42,7 +42,8 @@ pub struct Renewal {
     /// When the subscription last changed or the secrets were revoked, whichever is later.
     updated_at: OffsetDateTime,
     revoked_at: Option<OffsetDateTime>,
-    /// Whether the source's secret has not been rotated since the revocation.
+    /// Whether the source still has the secret that replaced the revoked ones, without a rotation
+    /// since.
     has_first_secret: bool,
 }
 
@@ -110,7 +111,7 @@ impl Renewal {
 
     /// Whether the subscription was changed, or the secrets were revoked, so recently that ingest
     /// may not have noticed yet.
-    pub fn is_new(&self, database_now: OffsetDateTime) -> bool {
+    pub fn has_changed_recently(&self, database_now: OffsetDateTime) -> bool {
         database_now - self.updated_at < HANDOVER_TIME
     }
 
@@ -185,7 +186,7 @@ impl Renewal {
         let renewed = match renewed {
             Ok(renewed) => renewed,
             Err(reason @ SignatureRenewal::SecretUnreadable) => return Ok(Some(reason)),
-            Err(_) if secrets_may_be_outdated || self.is_new(claimed_at) => {
+            Err(_) if secrets_may_be_outdated || self.has_changed_recently(claimed_at) => {
                 return Err(WaitForSecrets);
             }
             Err(reason) => return Ok(Some(reason)),

@@ -72,7 +72,8 @@ pub struct OutgoingRequest {
     pub url: Url,
     #[debug(skip)]
     pub request: Request,
-    /// None uses the system trust store and no client certificate.
+    /// The subscription's own TLS settings. If None, the request uses the system trust store and no
+    /// client certificate.
     pub tls: Option<TlsClient>,
     /// Checks that the event has not been erased. The sender runs it after connecting, just before
     /// it writes the request. None if the request contains no stored event.
@@ -81,8 +82,8 @@ pub struct OutgoingRequest {
     /// How many bytes of the response body the caller needs, if the status is not enough. The
     /// sender waits for them until the deadline.
     pub needed_body: Option<usize>,
-    /// If set, the sender reads more of the body of an error response, so that the error can be
-    /// recorded. It doesn't wait longer for that body than for any other.
+    /// Which error responses are recorded, if any. The sender reads more of their bodies, but
+    /// doesn't wait longer for them than for other bodies.
     pub error_recording: Option<ErrorRecording>,
 }
 
@@ -154,7 +155,7 @@ impl HttpSender {
             let message = format!("could not connect within {limit:?}");
             return Err(SendError::Timeout(message));
         };
-        connection.map_err(failed_connection)
+        connection.map_err(connection_error)
     }
 
     /// Connects, writes the request, and waits for the head of the response.
@@ -208,7 +209,7 @@ impl HttpSender {
                 needed_body: outgoing.needed_body,
                 error_recording: outgoing.error_recording,
             }),
-            Err(error) => Err(failed_exchange(&error, is_reused)),
+            Err(error) => Err(exchange_error(&error, is_reused)),
         }
     }
 }
@@ -223,7 +224,7 @@ fn with_advice(error: &ConnectError, advice: &str) -> String {
     }
 }
 
-fn failed_connection(error: ConnectError) -> SendError {
+fn connection_error(error: ConnectError) -> SendError {
     let kind = match &error {
         // A proxy error gets no `ErrorKind`, because every kind would blame the receiver.
         ConnectError::Proxy(cause) => {
@@ -246,7 +247,7 @@ fn failed_connection(error: ConnectError) -> SendError {
     }
 }
 
-fn failed_exchange(error: &io::Error, is_reused: bool) -> SendError {
+fn exchange_error(error: &io::Error, is_reused: bool) -> SendError {
     if let Some(problem) = hooks_core::net::tls_error::client_certificate_problem(error) {
         return SendError::Network {
             kind: Some(ErrorKind::Tls),

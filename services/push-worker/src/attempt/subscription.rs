@@ -3,7 +3,7 @@
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::recording::MAX_STORED_RESPONSE_BYTES;
 use crate::attempt::renewal::Renewal;
-use crate::attempt::template::{RequestTemplate, without_query};
+use crate::attempt::template::{RequestTemplate, history_url};
 use crate::store::StoredSubscription;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::secrets::sealed::{Keyring, SecretLocation};
@@ -20,7 +20,7 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct PreparedSubscription {
     pub id: SubscriptionId,
-    /// All settings. The encrypted ones may be missing if `template` is an error.
+    /// The subscription's settings. The encrypted ones may be missing if `template` is an error.
     pub settings: SubscriptionSettings,
     /// The URL that is stored with each attempt. It has no query, user name or password.
     pub history_url: String,
@@ -59,7 +59,7 @@ impl PreparedSubscription {
 
         Self {
             id: stored.id.clone(),
-            history_url: without_query(&settings.url),
+            history_url: history_url(&settings.url),
             template,
             schedule: schedule.unwrap_or_else(|| config.push.delivery.retry.clone()),
             timeout,

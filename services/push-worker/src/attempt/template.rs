@@ -207,7 +207,7 @@ fn compile_signing(
 
 /// Returns the URL to store with an attempt: truncated, and without query, fragment, user name and
 /// password.
-pub fn without_query(url: &str) -> String {
+pub fn history_url(url: &str) -> String {
     let bare_url = match Url::parse(url) {
         Ok(mut url) => {
             url.set_query(None);
@@ -233,9 +233,9 @@ mod tests {
     #[test]
     fn url_in_history_has_no_query_or_user() {
         assert_eq!(
-            without_query("https://u:p@example.com:8443/a?token=x#y"),
+            history_url("https://u:p@example.com:8443/a?token=x#y"),
             "https://example.com:8443/a"
         );
-        assert_eq!(without_query("not a url?token=x"), "not a url");
+        assert_eq!(history_url("not a url?token=x"), "not a url");
     }
 }

@@ -159,7 +159,7 @@ fn must_wait_for_secrets(test: &TestRequest, subscription: &PreparedSubscription
 
     let database_now = test.subscription.read_at;
     let can_wait = database_now - test.requested_at < WAIT_FOR_SECRETS;
-    renewal.renewer().is_err() && renewal.is_new(database_now) && can_wait
+    renewal.renewer().is_err() && renewal.has_changed_recently(database_now) && can_wait
 }
 
 /// Builds the request of a test and sends it.

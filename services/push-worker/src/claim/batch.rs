@@ -11,8 +11,8 @@
 //! A claim is *lost* if its lease ends without a result, usually because the worker has died. After
 //! one loss, the delivery is taken over together with due retries, under the same limits. After a
 //! second loss it is claimed *alone*, which means that a worker holds only one such delivery at a
-//! time. Once it has lost `max_lost_claims` of these lone claims, it is given up. An event that
-//! kills workers therefore neither loops forever nor causes other deliveries to be given up.
+//! time. Once it has lost `max_lost_claims` more claims, it is given up. An event that kills
+//! workers therefore neither loops forever nor causes other deliveries to be given up.
 //! `lost_claims` counts consecutive losses, so a recorded attempt or a released claim resets it.
 
 use crate::claim::isolation::group_by_position;
@@ -48,7 +48,7 @@ const LOCK_RETRY_DELAY: Duration = Duration::from_millis(3);
 #[derive(Debug, Clone)]
 pub struct ClaimRequest {
     pub lease: Lease,
-    /// The sources and subscriptions to look at.
+    /// The sources whose subscriptions the claim looks at, in addition to `subscriptions`.
     pub sources: Vec<String>,
     pub subscriptions: Vec<SubscriptionId>,
     /// The subscriptions to leave out (invariant "subscriptions are isolated").
@@ -59,7 +59,7 @@ pub struct ClaimRequest {
     pub capacity: ClaimCapacity,
     pub windows: Windows,
     pub script_queue: ScriptQueue,
-    /// How many lone claims a delivery may lose before it is given up (invariant
+    /// How often a delivery may lose a claim that was made alone, before it is given up (invariant
     /// "lost claims are bounded").
     pub max_lost_claims: u32,
     /// The size of the largest body to load with the claim.
@@ -79,8 +79,9 @@ pub struct ClaimedBatch {
     pub loaded_subscriptions: Vec<StoredSubscription>,
     /// The events of the claimed deliveries. An event is missing only if it no longer exists.
     pub events: HashMap<EventKey, FetchedEvent>,
-    /// The subscriptions that were still active after `confirmed_at`, with their cursors.
+    /// The subscriptions that were still active after the commit, with their cursors.
     pub active: HashMap<SubscriptionId, i64>,
+    /// A time just before `active` was read.
     pub confirmed_at: Instant,
     /// The subscriptions that may have more to send.
     pub unfinished: Vec<(SubscriptionId, Revisit)>,
@@ -94,10 +95,11 @@ pub struct ClaimedBatch {
 #[derive(Debug)]
 pub struct ClaimError {
     pub error: tokio_postgres::Error,
-    /// The subscriptions that the claim had locked, grouped by their position in the log.
+    /// The subscriptions that may have caused the error: all that the claim had locked, grouped by
+    /// their position in the log.
     pub suspects: Vec<Vec<SubscriptionId>>,
-    /// Set if the commit may have been sent. Deliveries may then be claimed despite the error, and
-    /// the worker must release them.
+    /// The claims that may exist despite the error, because the commit may have been sent. The
+    /// worker must release them.
     pub interrupted_commit: Option<InterruptedCommit>,
 }
 
@@ -217,8 +219,8 @@ impl OpenClaim<'_> {
             self.take_and_commit(transaction, is_cached).await
         };
 
-        // Both futures share a round trip. `biased` sends the statements that advance the keys
-        // first, so the claim sees the deliveries that they make due (invariant
+        // Both futures share a round trip. `biased` sends the statements that advance the ordering
+        // keys first, so the claim sees the deliveries that they make due (invariant
         // "one request per key"). If those statements fail, so does the rest of the transaction.
         let (replacements, claimed) = tokio::join!(biased; advance_keys, claim);
         self.batch.replacements = replacements?;
@@ -364,8 +366,8 @@ impl OpenClaim<'_> {
     fn into_batch(self) -> ClaimedBatch {
         let mut batch = self.batch;
 
-        // With `debounce`, one claim replaces only part of a key's long backlog, so look again at
-        // once.
+        // With `debounce`, one claim replaces only part of an ordering key's long backlog, so look
+        // again at once.
         let replaced = batch.replacements.iter();
         let replaced_ids = replaced.map(|row| row.subscription_id.clone()).collect();
         batch.revisit_after(Duration::ZERO, replaced_ids);

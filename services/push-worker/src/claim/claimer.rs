@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-/// The readiness condition that claims succeed. A claim that fails because of a lock does not
-/// affect it.
+/// The name of the readiness condition that holds while claims succeed. A claim that fails because
+/// of a lock does not affect it.
 pub const CLAIMS: &str = "claims";
 
 /// The shortest time between claims under load. Collecting events for this long saves work, because

@@ -70,7 +70,8 @@ pub struct IsolatedBatch {
     /// The kind of error with which their last batch failed, whether regular or isolated.
     pub last_failure: FailureKind,
     due_at: Instant,
-    /// The error message. Set only if the batch consists of a single, quarantined subscription.
+    /// The error message if the batch consists of a single, quarantined subscription, and None
+    /// otherwise.
     error: Option<String>,
 }
 

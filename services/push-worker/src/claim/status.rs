@@ -10,7 +10,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// The readiness condition that the database accepts this worker's claim protocol.
+/// The name of the readiness condition that holds while the database accepts this worker's version
+/// of the claim protocol.
 pub const PROTOCOL: &str = "protocol";
 
 /// The time between updates.

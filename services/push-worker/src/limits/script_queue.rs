@@ -55,8 +55,8 @@ pub struct ScriptReservation {
 }
 
 impl QueueState {
-    /// Returns how many deliveries of a subscription may wait. Until the duration of its script is
-    /// known, only one delivery may.
+    /// Returns how many deliveries of a subscription may wait. The limit is one delivery until the
+    /// duration of its script is known.
     fn allowance(&self, subscription: &SubscriptionId) -> usize {
         let Some(duration) = self.durations.get(subscription) else {
             return 1;

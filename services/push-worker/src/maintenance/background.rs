@@ -72,8 +72,9 @@ impl MaintenanceSchedule {
     }
 }
 
-/// Runs maintenance until shutdown. If the role of the maintenance URL lacks permissions, `/readyz`
-/// mentions it but stays ready, because the push-worker itself still works.
+/// Runs maintenance until shutdown. If the role in `HOOKS_MAINTENANCE_DATABASE_URL` lacks
+/// permissions, `/readyz` mentions that but stays ready, because the push-worker itself still
+/// works.
 pub fn spawn(
     mut schedules: watch::Receiver<Arc<MaintenanceSchedule>>,
     readiness: Readiness,
@@ -86,7 +87,7 @@ pub fn spawn(
             let result = schedule.run().await;
 
             if is_first_run && let Err(error @ Error::NotOwner { .. }) = &result {
-                log_missing_role(&schedule, error);
+                log_not_owner(&schedule, error);
             }
             is_first_run = false;
 
@@ -100,7 +101,7 @@ pub fn spawn(
     }))
 }
 
-fn log_missing_role(schedule: &MaintenanceSchedule, error: &Error) {
+fn log_not_owner(schedule: &MaintenanceSchedule, error: &Error) {
     if schedule.has_own_url {
         log::warn!("maintenance is off: {error}");
     } else {

@@ -69,7 +69,7 @@ pub async fn expire(
             .map(|loss| &loss.subscription_id)
             .collect();
         connection
-            .run(query!(statements::KEEP_ORDER {
+            .run(query!(statements::STOP_ORDERED_SUBSCRIPTIONS {
                 subscription_ids: with_skipped_events
             }))
             .await?;

@@ -16,10 +16,10 @@ use time::Date;
 use tokio_postgres::error::SqlState;
 
 const MIB: i64 = 1024 * 1024;
-/// The least unused space that is worth locking a partition for.
+/// The minimum amount of unused space for which it is worth locking a partition.
 const MIN_UNUSED_BYTES: i64 = MIB;
-/// The most that `vacuum full` may copy: about what a slow disk manages within the time limit. The
-/// copy also goes to the WAL, and so to every standby.
+/// The maximum size that `vacuum full` may copy, which is about what a slow disk manages within the
+/// time limit. The copy also goes to the WAL, and so to every standby.
 const MAX_COPY_BYTES: i64 = 64 * MIB;
 /// How long to wait for an older transaction to end. The services' own transactions end within this
 /// time.

@@ -13,13 +13,14 @@ use time::Date;
 /// How many rows one statement deletes. It must match the `limit` in the SQL.
 const BATCH_ROWS: u64 = 5_000;
 
-/// The range of one source's sequences on one day. It is a row of `event_days`.
+/// A row of `event_days`: the range of sequences that one source has used on one day.
 #[derive(Debug, FromRow)]
 pub struct SourceDay {
     pub source: String,
     pub day: Date,
     pub first_sequence: i64,
-    /// None for the source's newest day, whose row stays after its events are gone.
+    /// The day's last sequence. None for the source's newest day, whose row stays even after its
+    /// events are deleted.
     pub last_sequence: Option<i64>,
 }
 
@@ -32,7 +33,10 @@ impl SourceDay {
 
 /// Deletes the finished deliveries that are older than `retention`. Then removes the rows of
 /// deleted subscriptions that have no deliveries left.
-pub async fn purge(run: &mut MaintenanceRun<'_>, retention: Duration) -> Result<(), Error> {
+pub async fn purge_old_deliveries(
+    run: &mut MaintenanceRun<'_>,
+    retention: Duration,
+) -> Result<(), Error> {
     let retention_seconds = retention.as_secs_f64();
     loop {
         let deleted_rows = run
@@ -54,9 +58,9 @@ pub async fn purge(run: &mut MaintenanceRun<'_>, retention: Duration) -> Result<
     Ok(())
 }
 
-/// Deletes the finished deliveries and the duplicates of a day's deleted events, within a range of
-/// sequences.
-pub async fn purge_deleted(
+/// Cleans up after events in a range of one day's sequences were deleted. Deletes the rows that
+/// still refer to these events: finished deliveries, and the records of duplicates.
+pub async fn purge_rows_of_deleted_events(
     run: &mut MaintenanceRun<'_>,
     source_day: &SourceDay,
     first_sequence: i64,
@@ -101,9 +105,9 @@ pub async fn purge_deleted(
 
 /// Deletes everything that refers to a day whose events are gone. The day's row in `event_days` is
 /// deleted last, so that the next run finds the day again if this is interrupted.
-pub async fn forget(run: &mut MaintenanceRun<'_>, source_day: &SourceDay) -> Result<(), Error> {
+pub async fn purge_day(run: &mut MaintenanceRun<'_>, source_day: &SourceDay) -> Result<(), Error> {
     let last_sequence = source_day.last_sequence.unwrap_or(i64::MAX);
-    purge_deleted(run, source_day, source_day.first_sequence, last_sequence).await?;
+    purge_rows_of_deleted_events(run, source_day, source_day.first_sequence, last_sequence).await?;
 
     let day_start = Day(source_day.day).start();
     let day_end = Day(source_day.day).end();

@@ -1,7 +1,7 @@
 //! Database maintenance: creates partitions in advance, applies retention, and deletes old rows. In
-//! production it runs as a separate process (`standalone.rs`), because it needs a database role that can
-//! delete everything. A push-worker that has this role also runs maintenance in the background
-//! (`background.rs`). An advisory lock allows only one run at a time.
+//! production it runs as a separate process (`standalone.rs`), because it needs a database role
+//! that can delete everything. A push-worker that has this role also runs maintenance in the
+//! background (`background.rs`). An advisory lock allows only one run at a time.
 //!
 //! Retention keeps events that a subscription's cursor or an open delivery still needs, but only up
 //! to `push.backlog_limit`. After that, the deliveries fail as expired, the cursor moves past the

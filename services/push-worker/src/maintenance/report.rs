@@ -32,7 +32,7 @@ pub struct MaintenanceReport {
     pub replay_requests: u64,
     /// Old results of `hooksctl forward` that were deleted.
     pub forward_results: u64,
-    /// Rows of ended processes and listeners that were deleted.
+    /// Rows that were deleted because their process or listener has ended.
     pub stale_instances: u64,
     /// Old handshakes that were deleted.
     pub handshakes: u64,
@@ -44,7 +44,7 @@ pub struct MaintenanceReport {
     pub blocked: u64,
     /// Whether hooks.yaml disagrees with a retention that the services have recorded.
     pub has_conflicts: bool,
-    /// What an operator has to do.
+    /// Messages that ask an operator to do something.
     pub warnings: Vec<String>,
 }
 

@@ -3,7 +3,7 @@
 //! batches.
 //!
 //! The table `event_days` has a row for each source and day, which shows where expired events are.
-//! Sources without expired events therefore cause no work for a partition (ADR 32). To *forget* a
+//! Sources without expired events therefore cause no work for a partition (ADR 32). To *purge* a
 //! day is to delete that row, and everything else that refers to the day's events.
 
 use super::error::Error;
@@ -123,18 +123,18 @@ pub async fn apply(
     for partition in partitions {
         run.check_time()?;
         let days = expired.remove(&partition.day).unwrap_or_default();
-        let result = apply_to(run, retentions, partition, &days, now).await;
+        let result = apply_to_partition(run, retentions, partition, &days, now).await;
         run.tolerate(&partition.name(), result)?;
     }
 
-    // The remaining days no longer have a partition, so forget them. Only the row of a source's
+    // The remaining days no longer have a partition, so purge them. Only the row of a source's
     // newest day stays, because appending events needs it.
     let closed_days = expired
         .values()
         .flatten()
         .filter(|day| day.is_closed())
         .collect();
-    forget(run, closed_days).await
+    purge_days(run, closed_days).await
 }
 
 /// Lists, for each day, the sources whose events of that day have expired at least in part.
@@ -167,7 +167,7 @@ async fn expired_days(
 }
 
 /// Drops a partition, or deletes the events of its `expired` sources.
-async fn apply_to(
+async fn apply_to_partition(
     run: &mut MaintenanceRun<'_>,
     retentions: &Retentions,
     partition: Partition,
@@ -177,7 +177,7 @@ async fn apply_to(
     if partition.pending || !partition.attached {
         // An earlier run was interrupted while it removed this partition: nothing else detaches
         // partitions, and maintenance detaches only expired ones.
-        return remove(run, partition, expired).await;
+        return remove_partition(run, partition, expired).await;
     }
 
     let connection = run.connection;
@@ -192,7 +192,7 @@ async fn apply_to(
                 run.report.expired_backlog +=
                     backlog::expire(connection, run.settings, &source, day_start, day_end).await?;
             }
-            return remove(run, partition, expired).await;
+            return remove_partition(run, partition, expired).await;
         }
         PartitionPlan::Keep(cutoffs) => cutoffs.into_iter().collect(),
     };
@@ -206,11 +206,11 @@ async fn apply_to(
         run.tolerate(&day.source, result)?;
     }
 
-    forget_emptied_days(run, &partition, expired).await
+    purge_emptied_days(run, &partition, expired).await
 }
 
-/// Forgets this day for each source that has no events left in the partition.
-async fn forget_emptied_days(
+/// Purges this day for each source that has no events left in the partition.
+async fn purge_emptied_days(
     run: &mut MaintenanceRun<'_>,
     partition: &Partition,
     expired: &[SourceDay],
@@ -225,7 +225,7 @@ async fn forget_emptied_days(
     let with_events: HashSet<&str> = rows.iter().map(|row| row.source.as_str()).collect();
 
     days.retain(|day| !with_events.contains(day.source.as_str()));
-    forget(run, days).await
+    purge_days(run, days).await
 }
 
 /// A row of `sources_of_day.sql`.
@@ -286,7 +286,7 @@ async fn stored_sources(
 }
 
 /// Detaches and drops a partition, or leaves it for the next run if it is in use.
-async fn remove(
+async fn remove_partition(
     run: &mut MaintenanceRun<'_>,
     partition: Partition,
     days: &[SourceDay],
@@ -306,7 +306,7 @@ async fn remove(
             run.connection
                 .run(query!(statements::FORGET_USAGE { day: partition.day }))
                 .await?;
-            return forget(run, days.iter().collect()).await;
+            return purge_days(run, days.iter().collect()).await;
         }
         DropOutcome::NeededAgain => {
             log::info!(
@@ -323,9 +323,9 @@ async fn remove(
 
 /// Deletes everything that refers to the events of these days. A failure on one day does not stop
 /// the others.
-async fn forget(run: &mut MaintenanceRun<'_>, days: Vec<&SourceDay>) -> Result<(), Error> {
+async fn purge_days(run: &mut MaintenanceRun<'_>, days: Vec<&SourceDay>) -> Result<(), Error> {
     for day in days {
-        let result = history::forget(run, day).await;
+        let result = history::purge_day(run, day).await;
         run.tolerate(&day.source, result)?;
     }
     Ok(())
@@ -340,7 +340,7 @@ struct ExpiredBatch {
     received_from: OffsetDateTime,
     #[from_row(rename = "high")]
     received_before: OffsetDateTime,
-    /// The events that have no open delivery.
+    /// The sequences of the events that have no open delivery.
     #[from_row(rename = "unneeded")]
     deletable_sequences: Vec<i64>,
 }
@@ -395,7 +395,13 @@ async fn delete_expired(
 
         if !batch.deletable_sequences.is_empty() {
             run.report.events += delete_batch(connection, partition, source, &batch).await?;
-            history::purge_deleted(run, day, after_sequence + 1, batch.last_sequence).await?;
+            history::purge_rows_of_deleted_events(
+                run,
+                day,
+                after_sequence + 1,
+                batch.last_sequence,
+            )
+            .await?;
         }
         after_sequence = batch.last_sequence;
     }

@@ -104,7 +104,7 @@ async fn run_locked(
     // can own most deliveries, and many rows have only just been deleted.
     connection.batch_execute("set enable_seqscan = off").await?;
 
-    // This comes first, because ingest cannot store events without partitions.
+    // Create partitions first, because ingest cannot store events without partitions.
     let result = partition::create_ahead(connection, &mut run.report).await;
     run.tolerate("partitions", result)?;
 
@@ -115,7 +115,7 @@ async fn run_locked(
     run.tolerate("retention", result)?;
 
     run.begin_step().await?;
-    let result = history::purge(&mut run, retentions.history).await;
+    let result = history::purge_old_deliveries(&mut run, retentions.history).await;
     run.tolerate("history", result)?;
 
     run.begin_step().await?;

@@ -24,7 +24,7 @@ pub struct MaintenanceSettings {
     pub public_url: Option<String>,
     /// The time between runs.
     pub interval: Duration,
-    /// After this time, a step starts no further batch.
+    /// The time limit of each step of a run, after which the step starts no further batch.
     pub step_limit: Duration,
     /// How long `vacuum full` may lock a partition.
     pub vacuum_limit: Duration,

@@ -3,7 +3,8 @@
 hooks_core::statements! {
     /// Disables each listed subscription that keeps an order and has `on_failure: stop`, because it
     /// must not continue after losing events.
-    pub KEEP_ORDER = "select hooks_relay.stop_ordered_subscription(id) from unnest($subscription_ids::text[]) id";
+    pub STOP_ORDERED_SUBSCRIPTIONS =
+        "select hooks_relay.stop_ordered_subscription(id) from unnest($subscription_ids::text[]) id";
     /// Records that a run has done all its work, and the time after which the next run counts as
     /// late.
     pub RECORD_COMPLETE_RUN =
@@ -15,8 +16,8 @@ hooks_core::statements! {
 
     pub PAST_PARTITIONS = include_str!("store/past_partitions.sql");
     pub MEASURE_USAGE = include_str!("store/measure_usage.sql");
-    /// Forgets the measured size of a day, so that it is measured again. It deletes the row instead
-    /// of updating it, because a delete also works on a full disk.
+    /// Discards the measured size of a day's partition, so that it is measured again. It deletes
+    /// the row instead of updating it, because a delete also works on a full disk.
     pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $day";
     pub RECORD_VACUUM_TIMEOUT =
         "update hooks_relay.partition_usage set timed_out_at = now() where day = $day";
@@ -87,7 +88,8 @@ hooks_core::statements! {
                  select from hooks_relay.deliveries delivery
                  where delivery.subscription_id = subscription.id)";
 
-    /// Deletes expired and revoked tokens after thirty days. Until then lists can show them.
+    /// Deletes expired and revoked tokens after thirty days. They stay that long so that the list
+    /// of tokens can show them.
     pub PURGE_TOKENS =
         "delete from hooks_relay.tokens
          where least(expires_at, revoked_at) < now() - interval '30 days'";

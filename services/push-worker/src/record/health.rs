@@ -29,7 +29,7 @@ pub const SUBSCRIPTION_DISABLED: &str = "subscription.disabled";
 
 /// The pause between updates, because each update locks cursor rows that claims need too.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(50);
-/// How often to check for failures that were counted but not reported yet.
+/// How often to check for failures that were counted but not announced yet.
 const REPORT_INTERVAL: Duration = Duration::from_secs(20);
 /// The maximum number of updates in one transaction. After a full batch, the next follows without a
 /// pause.
@@ -40,7 +40,7 @@ const MAX_BATCH: usize = 1000;
 pub struct HealthUpdate {
     subscription: SubscriptionId,
     source: String,
-    /// None if the update says nothing about the receiver.
+    /// The outcome of the attempt, or None if it says nothing about the receiver's health.
     outcome: Option<Outcome>,
     last_failure: LastFailure,
     /// The details for `hooks.system`, if the delivery has failed permanently.
@@ -178,7 +178,7 @@ pub async fn run(tracker: HealthTracker, mut updates: mpsc::Receiver<HealthUpdat
                 }
             }
             _ = report_due.tick() => {
-                if let Err(error) = report_suppressed(&tracker.pool, &tracker.config).await {
+                if let Err(error) = announce_pending_notices(&tracker.pool, &tracker.config).await {
                     log::debug!("cannot report earlier failures, trying again later: {error}");
                 }
             }
@@ -193,19 +193,19 @@ async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), 
 
     let mut has_new_event = false;
     for group in group_failures(&batch) {
-        has_new_event |= report_failures(&tracker.config, &connection, &group).await?;
+        has_new_event |= announce_failures(&tracker.config, &connection, &group).await?;
     }
     if has_new_event {
         notify_or_log(&connection, SYSTEM_SOURCE).await;
     }
     drop(connection);
 
-    // Any failure may have disabled its subscription, which should be reported at once.
+    // Any failure may have disabled its subscription, which should be announced at once.
     let has_failure = batch
         .iter()
         .any(|update| update.outcome != Some(Outcome::Succeeded));
     if has_failure {
-        report_suppressed(&tracker.pool, &tracker.config).await?;
+        announce_pending_notices(&tracker.pool, &tracker.config).await?;
     }
     Ok(())
 }
@@ -299,8 +299,9 @@ fn group_failures(batch: &[HealthUpdate]) -> Vec<FailureGroup<'_>> {
     groups.into_values().collect()
 }
 
-/// Reports failed deliveries in the log and on `hooks.system`. Returns true if it stored an event.
-async fn report_failures(
+/// Logs given-up deliveries, and announces them in a system event. Returns true if it stored that
+/// event.
+async fn announce_failures(
     config: &LiveConfig,
     connection: &Connection,
     group: &FailureGroup<'_>,
@@ -335,9 +336,9 @@ async fn report_failures(
     Ok(sequence.is_some())
 }
 
-/// Stores events on `hooks.system` for the failures and disabled subscriptions that the database
-/// has counted but not reported yet, as far as the rate limit for such events allows.
-async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), StoreError> {
+/// Stores system events for the given-up deliveries and disabled subscriptions that the database
+/// has counted but not announced yet, as far as the rate limit for system events allows.
+async fn announce_pending_notices(pool: &Pool, config: &LiveConfig) -> Result<(), StoreError> {
     let connection = pool.get().await?;
 
     let mut has_new_event = false;

@@ -31,12 +31,12 @@ use uuid::Uuid;
 
 /// The maximum number of results in one transaction.
 const MAX_BATCH: usize = 500;
-/// How long results may wait for the results of further runs of their script. A small script runs
-/// about 30 times in this time.
+/// How long a result may wait for more results of the same script, so that they share a commit. A
+/// small script runs about 30 times in this time.
 const SCRIPT_WAIT: Duration = Duration::from_millis(20);
 
-/// The readiness condition that results can be recorded. An unrecorded result keeps its slot, so a
-/// worker that cannot record soon cannot claim either.
+/// The name of the readiness condition that holds while results can be recorded. An unrecorded
+/// result keeps its slot, so a worker that cannot record soon cannot claim either.
 const RESULTS: &str = "results";
 
 /// A batch of reports, grouped by the statement that stores them. Dropping it frees their slots.
@@ -192,7 +192,7 @@ impl Recorder {
             }
 
             match receipt {
-                None => self.log_dropped(attempt),
+                None => self.log_unrecorded(attempt),
                 // Erasing the event has ended the claim, so the attempt changes nothing.
                 Some(receipt) if receipt.is_erased => {}
                 // A late attempt may be recorded long after its response, so it says nothing about
@@ -209,8 +209,8 @@ impl Recorder {
     }
 
     /// Records a batch, and retries until that succeeds. If the database rejects a value, only the
-    /// attempt with that value is affected: it is recorded without its texts (invariant
-    /// "failures are isolated").
+    /// attempt with that value is affected: it is recorded without its error message, response and
+    /// URL (invariant "failures are isolated").
     async fn record(&mut self, attempts: &[FinishedAttempt]) -> Vec<Receipt> {
         let mut records: Vec<_> = attempts
             .iter()
@@ -335,7 +335,7 @@ impl Recorder {
 
     fn count_attempt(&self, record: &AttemptRecord) {
         let outcome = record.result.outcome;
-        self.metrics.attempt(outcome);
+        self.metrics.count_outcome(outcome);
 
         if !matches!(outcome, Outcome::NotAllowed | Outcome::Unsendable) {
             let seconds = record.duration.as_secs_f64();
@@ -344,7 +344,7 @@ impl Recorder {
     }
 
     /// Counts and logs a result that the database has not stored.
-    fn log_dropped(&self, attempt: &FinishedAttempt) {
+    fn log_unrecorded(&self, attempt: &FinishedAttempt) {
         self.metrics.dropped_results.inc();
         log::warn!(
             delivery = attempt.claim.id.as_str();

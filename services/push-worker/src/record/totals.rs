@@ -16,10 +16,11 @@ const WRITE_INTERVAL: Duration = Duration::from_secs(3);
 /// How many times a stopping worker tries to write. Once is not enough, because a broken connection
 /// is noticed only when it is used.
 const MAX_FINAL_WRITES: usize = 3;
-/// The most tallies in one statement, which keeps its locks short.
+/// The maximum number of tallies in one statement, which keeps its locks short. A [`Tally`] counts
+/// the attempts of one subscription and source in one minute.
 const MAX_BATCH: usize = 1_000;
-/// The most tallies to keep while the totals cannot be written, which is about 30 MB. Beyond that,
-/// the oldest are dropped.
+/// The maximum number of tallies to keep while the totals cannot be written, which is about 30 MB.
+/// Beyond that, the oldest are discarded.
 const MAX_TALLIES: usize = 100_000;
 
 /// Counts the attempts that are not in the totals yet. Clones share the same counts.

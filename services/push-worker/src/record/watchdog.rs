@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 /// How often to ask the database. Most calls change nothing, because the database updates the time
-/// without an evaluation only about once a minute.
+/// since the last check only about once a minute.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Watches the evaluations until shutdown.
+/// Watches the inspectors' checks until shutdown.
 pub async fn run(pool: Pool, config: LiveConfig, shutdown: CancellationToken) {
     loop {
         if let Err(error) = check(&pool, &config).await {

@@ -1,6 +1,9 @@
 -- Claims due deliveries, up to the limits that the worker has planned for each subscription.
--- Retries and deliveries that have lost one claim come first, followed by first attempts. Skips
--- locked deliveries. The transaction must have locked the cursor rows (lock.sql).
+-- Retries come first, followed by first attempts. Skips locked deliveries. The transaction must
+-- have locked the cursor rows (lock.sql).
+--
+-- Together with the retries, this statement takes over each delivery whose lease has ended without
+-- a result for the first time. reclaim.sql handles deliveries that have lost several claims.
 with
 -- Locks the deliveries to claim. There is one row for each subscription, with an array of ids.
 due as materialized (
@@ -74,6 +77,8 @@ set state = 'processing',
     claim_token = ($tokens::uuid[])[chosen.number],
     claim_expires_at = now() + $lease_seconds::float8 * interval '1 second',
     claimed_by = $worker,
+    -- A delivery that is still `processing` is being taken over, because its lease has ended for
+    -- the first time. reclaim.sql handles repeated losses.
     lost_claims = (delivery.state = 'processing')::int
 from (select id, row_number() over () as number from due, unnest(due.ids) as id) chosen
 where delivery.id = chosen.id

@@ -40,7 +40,7 @@ pub struct ClaimedDelivery {
 }
 
 impl ClaimedDelivery {
-    /// Returns the key of the event to deliver.
+    /// Returns the source and sequence of the event to deliver.
     pub fn event_key(&self) -> EventKey {
         EventKey {
             source: self.source.clone(),

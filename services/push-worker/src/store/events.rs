@@ -1,7 +1,7 @@
 //! Loads the events of deliveries.
 
 use super::claimed::{ClaimedDelivery, EventKey};
-use super::{ERASED, Error, FETCH_EVENTS};
+use super::{Error, FETCH_EVENTS, FIND_ERASED};
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
@@ -19,7 +19,8 @@ pub struct FetchedEvent {
     /// The size of the body if it is too large and must be loaded separately.
     #[from_row(rename = "missing")]
     pub omitted_body_bytes: Option<i32>,
-    /// An erased event has no content and must not be sent (invariant "erased events stay erased").
+    /// Whether the event was erased. It then has no content and must not be sent (invariant
+    /// "erased events stay erased").
     pub is_erased: bool,
 }
 
@@ -71,7 +72,7 @@ pub async fn find_erased(
     sorted.sort_unstable();
     let ranges = EventRanges::new(&sorted);
 
-    let query = query!(ERASED {
+    let query = query!(FIND_ERASED {
         sources: ranges.sources,
         first_sequences: ranges.first_sequences,
         last_sequences: ranges.last_sequences

@@ -2,7 +2,8 @@
 //! filter or an ordering key, creates the deliveries of matching events, and moves the cursors.
 
 use super::{
-    Error, FILTERED, FILTERS, HAS_FILTERS, NEXT_DAY, NEXT_EVENTS, STORE_MATCHES, column, new_ids,
+    Error, FILTERED, HAS_FILTERS, LOAD_FILTERS, NEXT_DAY, NEXT_EVENTS, STORE_MATCHES, column,
+    new_ids,
 };
 use bytes::Bytes;
 use hooks_core::db::{BYTES_PER_SECOND, Connection, FromRow};
@@ -22,19 +23,19 @@ pub struct FilteredSubscription {
     pub id: SubscriptionId,
     pub source: String,
     pub cursor: i64,
-    /// Identifies the current filter and key. Every change to them produces a new id.
+    /// Identifies the current filter and ordering key. Every change to either produces a new id.
     pub filter_id: Uuid,
     /// The sequence of the source's newest event.
     pub newest: i64,
     /// Whether so many deliveries wait for their first attempt that no more should be created.
     pub is_full: bool,
-    /// Changes whenever the log may have lost events, as after a failover.
+    /// A number that changes whenever the event log may have lost events, as after a failover.
     pub log_version: i64,
 }
 
 /// Lists the subscriptions whose filters must be applied to new events.
 ///
-/// `full_subscription_ids` are those that recently had no room for more deliveries.
+/// `full_subscription_ids` are the subscriptions that recently had no room for more deliveries.
 pub async fn list_filtered_subscriptions(
     connection: &Connection,
     protocol: i32,
@@ -69,7 +70,9 @@ pub async fn load_filters(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
 ) -> Result<Vec<StoredFilter>, Error> {
-    connection.list(query!(FILTERS { subscriptions })).await
+    connection
+        .list(query!(LOAD_FILTERS { subscriptions }))
+        .await
 }
 
 /// An event to which filters are applied.

@@ -42,7 +42,7 @@ pub struct KeyAdvance {
 }
 
 impl KeyAdvance {
-    /// Prepares the statement. Returns None if no subscription has keys.
+    /// Prepares the statement. Returns None if no subscription has ordering keys.
     pub async fn prepare(
         connection: &Connection,
         locked: &[LockedSubscription],

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
 /// The limit for durations from the database, which keeps a wrong value from overflowing an
-/// `Instant`. No real pause or baseline lasts as long as a day.
+/// `Instant`. All real values are much shorter than a day.
 const MAX_STORED_SECONDS: f64 = 86_400.0;
 
 /// The subscriptions that a claim looks at.
@@ -20,7 +20,8 @@ const MAX_STORED_SECONDS: f64 = 86_400.0;
 pub struct LockRequest<'a> {
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
-    /// The claim looks at every subscription of these sources that has neither a filter nor a key.
+    /// The sources with new events. The claim looks at each of their subscriptions that has neither
+    /// a filter nor an ordering key.
     pub sources: &'a [String],
     pub subscriptions: &'a [SubscriptionId],
     /// The subscriptions to leave out, even if they or their sources are requested.
@@ -28,20 +29,22 @@ pub struct LockRequest<'a> {
     pub paused_sources: &'a [String],
     /// The maximum number of subscriptions to lock.
     pub limit: i64,
-    /// Whether to select only subscriptions whose last attempt succeeded.
+    /// Whether to select only *proven* subscriptions, whose last attempt succeeded. The worker asks
+    /// for this when its only free slots are reserved for them (`limits/slots.rs`).
     pub only_proven: bool,
     pub search: SearchLimits,
 }
 
-/// How many deliveries of a subscription are read at most to measure it.
+/// Where to stop counting a subscription's deliveries, so that measuring stays cheap even with a
+/// long backlog.
 #[derive(Debug, Clone, Copy)]
 pub struct SearchLimits {
-    /// The limit for counting due retries and due first attempts.
-    pub due: i32,
-    /// Counting the deliveries that wait for a retry stops at this number.
-    pub waiting_retries: i32,
-    /// How many open deliveries to read at most while counting `waiting_retries`.
-    pub waiting: i32,
+    /// The maximum number of due retries, and of due first attempts, to count.
+    pub max_due: i32,
+    /// The maximum number of waiting retries to count, whether they are due or not.
+    pub max_waiting_retries: i32,
+    /// The maximum number of open deliveries to read while looking for waiting retries.
+    pub max_open_deliveries: i32,
 }
 
 /// The requested subscriptions that have work.
@@ -59,13 +62,15 @@ pub struct LockOutcome {
 pub struct LockedSubscription {
     pub id: SubscriptionId,
     pub source: String,
-    /// Changes whenever the subscription's settings, secrets or source change.
+    /// A value that changes whenever the subscription's settings, secrets or source change.
     pub version: String,
     /// The start of the claim's transaction, from which its leases count.
     pub began_at: OffsetDateTime,
-    /// A time before the settings were read.
+    /// A time just before the settings were read. Renewing a signature takes it as the time of the
+    /// claim (`attempt/renewal.rs`).
     pub read_at: OffsetDateTime,
-    /// A time after the lock was taken. It is the same for all subscriptions of a claim.
+    /// The time at which the plan checks rate limits and pauses. It is after the lock was taken,
+    /// and the same for all subscriptions of a claim.
     pub measured_at: OffsetDateTime,
 
     // Settings.
@@ -82,6 +87,8 @@ pub struct LockedSubscription {
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub window_version: i64,
+    /// The receiver's usual response time. Together with the next two fields, it forms the
+    /// [`Baseline`], with which later requests are compared to decide whether the window may grow.
     pub baseline_seconds: Option<f64>,
     pub baseline_failures: Option<f64>,
     pub baseline_until: Option<OffsetDateTime>,
@@ -106,22 +113,24 @@ pub struct LockedSubscription {
     // The work that is waiting or in flight.
     pub cursor: i64,
     /// How many sequences the cursor is behind the source's head. Sequences have gaps, so there may
-    /// be fewer events. Always 0 with a filter or a key, because the filter task then creates the
-    /// deliveries.
+    /// be fewer events. Always 0 with a filter or an ordering key, because the filter task then
+    /// creates the deliveries.
     pub new_events: i64,
     /// The day on which the first new event arrived, which identifies its partition.
     pub day: Option<Day>,
-    /// The claimed deliveries whose lease has not ended, in all workers together.
+    /// The number of claimed deliveries whose lease has not ended, in all workers together.
     pub in_flight: i32,
     /// How many of the deliveries in flight are retries.
     pub retries_in_flight: i32,
-    /// The due retries, including deliveries that have lost one claim. This and
-    /// `due_first_attempts` are real counts only if there are new events to share the window with.
-    /// Otherwise they only show whether anything is due.
+    /// The number of due retries, including deliveries that have lost one claim. The plan needs
+    /// this number and `due_first_attempts` only to work out how much room is left for new events.
+    /// So if there are no new events, counting stops early, and the two numbers only show whether
+    /// anything is due.
     pub due_retries: i32,
-    /// The due deliveries that have used none of their retry budget.
+    /// The number of due deliveries that are untried.
     pub due_first_attempts: i32,
-    /// The deliveries that wait for a retry, due or not. Counted only while `failing_since` is set.
+    /// The number of deliveries that wait for a retry, due or not. It is 0 unless the subscription
+    /// is failing, because only then does the plan need it.
     pub waiting_retries: i32,
     /// Whether a delivery has lost its claim at least twice in a row (invariant
     /// "lost claims are bounded").
@@ -137,8 +146,8 @@ impl LockedSubscription {
         self.last_attempt_succeeded && self.failing_since.is_none()
     }
 
-    /// Returns the stored window without its pause, because the plan reads the pause from
-    /// `paused_until`.
+    /// Returns the stored window. Its `backoff_until` is left empty, because `claim/plan/` checks
+    /// `paused_until` instead.
     pub fn window(&self) -> Window {
         Window {
             size: self.window_size as usize,
@@ -177,9 +186,9 @@ pub async fn lock(
         paused_sources: request.paused_sources,
         max_subscriptions: request.limit,
         only_proven: request.only_proven,
-        max_due: request.search.due,
-        max_waiting_retries: request.search.waiting_retries,
-        max_waiting: request.search.waiting,
+        max_due: request.search.max_due,
+        max_waiting_retries: request.search.max_waiting_retries,
+        max_waiting: request.search.max_open_deliveries,
     });
 
     let mut selection = LockOutcome::default();
@@ -203,9 +212,9 @@ pub async fn measure(
 ) -> Result<LockedSubscription, Error> {
     let query = query!(MEASURE {
         subscription_id,
-        max_due: search.due,
-        max_waiting_retries: search.waiting_retries,
-        max_waiting: search.waiting,
+        max_due: search.max_due,
+        max_waiting_retries: search.max_waiting_retries,
+        max_waiting: search.max_open_deliveries,
     });
     connection.one(query).await
 }

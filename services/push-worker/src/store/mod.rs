@@ -14,6 +14,9 @@
 //!   the next claim must check which of them should be the head.
 //! - An *interrupted commit* got no confirmation, so the worker doesn't know whether it took
 //!   effect.
+//! - A *notice* is a row of `system_notices`. It counts how often something has happened to a
+//!   subscription, such as a delivery being given up. To *announce* a notice is to store a system
+//!   event with that count, and to reset the count.
 
 mod claimed;
 mod events;
@@ -79,6 +82,7 @@ const FETCH_CLAIMED: DaySql = DaySql {
     name: "store::FETCH_CLAIMED",
     text: include_str!("fetch_claimed.sql"),
 };
+/// Makes the delivery of one event the subscription's next first attempt.
 const PUT_FIRST: DaySql = DaySql {
     name: "store::PUT_FIRST",
     text: include_str!("put_first.sql"),
@@ -92,6 +96,7 @@ hooks_core::statements! {
     MEASURE =
         "select * from hooks_relay.measure_subscriptions(
              array[$subscription_id::text], $max_due, $max_waiting_retries, $max_waiting)";
+    /// Lists the subscriptions that have something to send.
     WITH_WORK = include_str!("with_work.sql");
     REPORT_QUARANTINED = include_str!("report_quarantined.sql");
     LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
@@ -105,7 +110,7 @@ hooks_core::statements! {
     CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
          where subscription_id = any($subscriptions) and state = 'active'";
     /// Finds the erased events within runs of consecutive events.
-    ERASED =
+    FIND_ERASED =
         "select run.source, erased.sequence
          from unnest($sources::text[], $first_sequences::bigint[], $last_sequences::bigint[])
              as run (source, first, last)
@@ -115,11 +120,12 @@ hooks_core::statements! {
              offset 0
          ) erased";
 
+    /// Lists the subscriptions with a filter or an ordering key that have new events.
     FILTERED = include_str!("filtered.sql");
     HAS_FILTERS =
         "select from hooks_relay.subscription_cursors where filter_id is not null limit 1";
     /// Loads the filters and ordering keys of subscriptions.
-    FILTERS =
+    LOAD_FILTERS =
         "select cursor_row.filter_id, cursor_row.subscription_id,
              subscription.filter::text as filter, subscription.ordering_key,
              subscription.debounce is not null as is_debounced
@@ -150,8 +156,8 @@ hooks_core::statements! {
     CANCEL_ERASED = include_str!("cancel_erased.sql");
     LOCK_CURSORS = include_str!("lock_cursors.sql");
     RELEASE_INTERRUPTED = include_str!("release_interrupted.sql");
-    /// Marks deliveries as failed whose event no longer exists. Records no attempt, because no
-    /// request was sent.
+    /// Gives up the deliveries whose event no longer exists. Records no attempt, because no request
+    /// was sent.
     FAIL_UNSENT =
         "update hooks_relay.deliveries delivery
          set state = 'failed', failure = claim.failure, completed_at = clock_timestamp(),
@@ -169,6 +175,7 @@ hooks_core::statements! {
     FAILING =
         "select name, extract(epoch from now() - failing_since)::float8 as seconds
          from hooks_relay.failing_subscriptions order by failing_since limit 100";
+    /// Raises the alert that no inspector has evaluated the relay's problems for ten minutes.
     REPORT_STOPPED_EVALUATION = "select hooks_relay.report_stopped_evaluation($event_id, $public_url) as reported";
 
     START_PROBES = include_str!("start_probes.sql");
@@ -189,15 +196,15 @@ hooks_core::statements! {
          from hooks_relay.last_maintenance";
     LAG = include_str!("lag.sql");
 
-    /// Stores an event on `hooks.system` that reports the occurrences counted for a subscription.
-    /// Stores nothing if the previous event of this kind is too recent (`notice_interval()`).
+    /// Announces a subscription's notice in a system event. Stores no event if the previous
+    /// announcement of this notice is too recent (`notice_interval()`).
     ANNOUNCE =
         "select hooks_relay.append_system_event(
              $subscription, $kind, $event_id, $details, 0, $public_url) as number";
-    /// Finds the counted occurrences that may be reported now. A failed delivery is left out for
-    /// ten seconds, so that the worker that gave it up can report it first, because only that
+    /// Finds the notices that may be announced now. A notice about a given-up delivery is left out
+    /// for ten seconds, so that the worker that gave it up can announce it first, because only that
     /// worker knows the error.
-    SUPPRESSED =
+    DUE_NOTICES =
         "select subject as subscription, kind, details->>'reason' as reason
          from hooks_relay.system_notices
          where suppressed > 0 and hooks_relay.is_notice_due(kind, announced_at)
@@ -295,11 +302,11 @@ pub async fn lag(connection: &Connection) -> Result<Vec<Lag>, Error> {
     connection.list(query!(LAG)).await
 }
 
-/// The last complete run of maintenance, in Unix time. Both are 0 if there was none.
+/// When maintenance last completed a run, and when the next run is overdue. Both fields are Unix
+/// times, or 0 if no run has completed yet.
 #[derive(Debug, Clone, Copy, FromRow)]
 pub struct LastMaintenance {
     pub completed_at: i64,
-    /// The time after which the next run counts as overdue.
     pub late_at: i64,
 }
 
@@ -308,10 +315,9 @@ pub async fn last_maintenance(connection: &Connection) -> Result<LastMaintenance
     connection.one(query!(LAST_MAINTENANCE)).await
 }
 
-/// Stores an event on `hooks.system` that reports the occurrences of `kind` that the database has
-/// counted for a subscription, such as its failed deliveries. `details`, if given, replace the
-/// stored details. Returns the sequence of the new event, or None if nothing was counted or the
-/// last report is too recent.
+/// Announces a subscription's notice of this `kind`, such as `delivery.failed`, in a system event.
+/// `details`, if given, replace the notice's details. Returns the sequence of the new event, or
+/// None if the notice's count is 0 or its last announcement is too recent.
 pub async fn announce(
     connection: &Connection,
     subscription: &SubscriptionId,
@@ -332,8 +338,8 @@ pub async fn announce(
     Ok(row.and_then(|row| row.get("number")))
 }
 
-/// Occurrences that the database has counted for a subscription, but that no event on
-/// `hooks.system` has reported yet.
+/// A notice that has counted something since its last announcement. The database calls that count
+/// `suppressed`, because no system event has reported it yet.
 #[derive(Debug, FromRow)]
 pub struct SuppressedNotice {
     pub subscription: SubscriptionId,
@@ -341,9 +347,9 @@ pub struct SuppressedNotice {
     pub reason: Option<String>,
 }
 
-/// Lists the unreported occurrences whose rate limit allows a report now.
+/// Lists the notices that have something to announce, and whose rate limit allows that now.
 pub async fn list_suppressed_notices(
     connection: &Connection,
 ) -> Result<Vec<SuppressedNotice>, Error> {
-    connection.list(query!(SUPPRESSED)).await
+    connection.list(query!(DUE_NOTICES)).await
 }

@@ -75,6 +75,6 @@ select id, token, number::int as number, false as owner, false as again, erased 
     false as has_failed
 from late
 union all
-select id, token, number, not known.late, true, false,
-    (select state = 'failed' from hooks_relay.deliveries where id = known.id) is true
+select id, token, number, not known.late as owner, true as again, false as is_erased,
+    (select state = 'failed' from hooks_relay.deliveries where id = known.id) is true as has_failed
 from known

@@ -126,6 +126,7 @@ async fn record_owned(
     worker: &str,
     batch: &[&AttemptRecord],
 ) -> Result<Vec<Receipt>, Error> {
+    // Only giving up a delivery can disable its subscription, so only that needs the cursor row.
     let subscriptions_with_failure: Vec<&SubscriptionId> = batch
         .iter()
         .filter(|record| record.verdict.is_failure())

@@ -1,5 +1,5 @@
--- Writes the windows of subscriptions, and returns the ids of those that it has written. Skips a
--- window whose version has changed since the worker read it (invariant
+-- Writes the windows of subscriptions, and returns the ids of the subscriptions whose window it has
+-- written. Skips a window whose version has changed since the worker read it (invariant
 -- "limits hold across workers").
 with
 -- The windows to write. Locks the cursor row of each.

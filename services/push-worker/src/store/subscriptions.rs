@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 #[derive(Debug, Clone, FromRow)]
 pub struct StoredSubscription {
     pub id: SubscriptionId,
-    /// Changes whenever the subscription's settings, secrets or source change.
+    /// A value that changes whenever the subscription's settings, secrets or source change.
     pub version: String,
     pub source: String,
     /// The settings that are stored as plain columns.
@@ -38,7 +38,8 @@ pub struct StoredSubscription {
     /// When the source's secrets were last revoked, which means replaced without a period in which
     /// the old secrets still worked.
     pub secrets_revoked_at: Option<OffsetDateTime>,
-    /// Whether the source's secret has not been rotated since `secrets_revoked_at`.
+    /// Whether the source still has the secret that it got at `secrets_revoked_at`, without a
+    /// rotation since.
     pub has_first_secret: bool,
 }
 

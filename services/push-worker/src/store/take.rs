@@ -30,10 +30,12 @@ pub struct Lease {
     pub length: Duration,
 }
 
-/// The most deliveries that a claim may take from one subscription, as decided by `claim/plan/`.
+/// The maximum numbers of deliveries that a claim may take from one subscription, as decided by
+/// `claim/plan/`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Ceilings {
-    /// The limit for due deliveries in all. `retries` and `first_attempts` limit each kind.
+    /// The limit for all due deliveries together. `retries` and `first_attempts` limit each of the
+    /// two kinds.
     pub due: usize,
     pub retries: usize,
     pub first_attempts: usize,
@@ -162,7 +164,7 @@ pub async fn take(
 /// `claim_due.sql` or `claim_oldest.sql`, ready to be sent. Both claim deliveries that already
 /// exist.
 struct DeliveryClaim<'a> {
-    /// Never empty.
+    /// The plans that take such deliveries. There is at least one.
     plans: Vec<&'a ClaimPlan<'a>>,
     tokens: Vec<Uuid>,
 }
@@ -234,7 +236,7 @@ impl<'a> DeliveryClaim<'a> {
 struct FanOut<'a> {
     statement: Statement,
     day: Day,
-    /// Never empty.
+    /// The plans whose next event arrived on `day`. There is at least one.
     plans: Vec<&'a ClaimPlan<'a>>,
     delivery_ids: Vec<DeliveryId>,
     tokens: Vec<Uuid>,
@@ -301,7 +303,7 @@ impl<'a> FanOut<'a> {
 struct EventLoad<'a> {
     statement: Statement,
     day: Day,
-    /// Never empty.
+    /// The subscriptions whose events to load. There is at least one.
     subscriptions: Vec<&'a LockedSubscription>,
 }
 

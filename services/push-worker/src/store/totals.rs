@@ -6,7 +6,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 use time::OffsetDateTime;
 
-/// Attempts with the same key are counted together. Keys sort by time, oldest first.
+/// Identifies a [`Tally`] by its minute, source and subscription. Sorts by time, oldest first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TallyKey {
     /// When the attempts ended, in minutes since 1970.
@@ -16,7 +16,8 @@ pub struct TallyKey {
     pub subscription: SubscriptionId,
 }
 
-/// The counts for one key. Each field updates the column of `attempt_totals` with the same name.
+/// The counts of the attempts with one [`TallyKey`]. Each field updates the column of
+/// `attempt_totals` with the same name.
 #[derive(Debug)]
 pub struct Tally {
     pub succeeded: i64,

@@ -6,8 +6,9 @@ with
 -- the batch's last success. `status`, `error` and `is_down` describe the last of those failures.
 health as (
     select results.*,
-        -- Set if a success ends an outage of at least a minute, so that the caller retries the
-        -- waiting deliveries early. After a shorter outage, their first retries come soon anyway.
+        -- The start of the outage that a success has ended, if it lasted at least a minute. The
+        -- caller then retries the waiting deliveries early. After a shorter outage, their first
+        -- retries come soon anyway.
         case
             when results.succeeded
                 and stored.failing_since <= clock_timestamp() - interval '1 minute'

@@ -12,7 +12,7 @@ where cursor_row.state = 'active'
     and (
         -- There are new events.
         cursor_row.filter_id is null and cursor_row.cursor < head.last_sequence
-        -- An ordering key's queue has changed.
+        -- The deliveries of an ordering key have changed.
         or cursor_row.filter_id is not null
             and cursor_row.subscription_id in (select subscription_id from hooks_relay.changed_keys)
         -- A delivery is due.

@@ -20,13 +20,13 @@ pub struct AttemptResult {
     pub retry_after: Option<Duration>,
     /// The beginning of the response's body, or an extract of a long error.
     pub response: Vec<u8>,
-    /// A key that is equal for responses with the same error, so that the console can group them
-    /// (ADR 61). Set only for error responses that are recorded.
+    /// A hash that is equal for responses with the same error, so that the console can group them
+    /// (ADR 61). Only recorded error responses have one.
     pub error_key: Option<i64>,
     /// The time from sending the request to its response.
     pub response_time: Duration,
 
-    /// The error text that any member may see. Logs and alerts use it too.
+    /// The error text that every user may see. Logs and alerts use it too.
     pub error: Option<String>,
     /// The error text with details that only administrators may see. It is stored only for test
     /// requests.

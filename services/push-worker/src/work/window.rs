@@ -12,7 +12,7 @@ pub const START_SIZE: usize = 10;
 /// are compared with this, to see whether the receiver keeps up.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Baseline {
-    /// The mean time of successful requests.
+    /// The mean response time of successful requests.
     pub seconds: f64,
     /// The share of failed requests, from 0 to 1.
     pub failures: f64,

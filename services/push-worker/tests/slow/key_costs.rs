@@ -17,7 +17,7 @@ use std::time::Duration;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-/// Events that arrive together. They have 100 keys, so most of them wait for a turn.
+/// Events that arrive together. They have 100 keys, so most of them wait behind a head.
 const PAGE: i32 = 500;
 const KEYS_IN_PAGE: i64 = 100;
 const MEASURED_PAGES: i32 = 4;
@@ -83,7 +83,7 @@ impl Meter {
         };
         assert!(
             !is_full,
-            "deliveries that wait for their turn count towards no limit"
+            "deliveries that wait behind a head count towards no limit"
         );
 
         let new_cursor = cursor + i64::from(events);

@@ -69,7 +69,7 @@ async fn newer_event_waits_for_retry_after() {
 }
 
 #[tokio::test]
-async fn retry_after_holds_when_a_replay_has_taken_the_turn() {
+async fn retry_after_holds_when_a_replay_has_become_the_head() {
     let replay = Act(Replay(0), Vec::new());
     play(10, 2, &[SUCCEED, BUSY, replay, SUCCEED, SUCCEED]).await;
 }

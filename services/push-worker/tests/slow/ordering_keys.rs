@@ -259,7 +259,7 @@ async fn removing_the_setting_or_the_subscription_ends_all_waiting() {
 }
 
 #[tokio::test]
-async fn newest_event_after_a_pause_is_one_that_has_the_turn() {
+async fn newest_event_after_a_pause_is_the_head_of_a_key() {
     for events in [5, 1_100] {
         let keyed = KeyedSubscription::new(events, "least(sequence, 3)").await;
         keyed.create(600).await;
@@ -292,7 +292,7 @@ async fn wait_is_lagging_unless_it_is_behind_a_failing_delivery() {
     );
 
     record(&keyed.worker, success(&first)).await;
-    assert_eq!(keyed.troubles().await, "lagging", "between two turns");
+    assert_eq!(keyed.troubles().await, "lagging", "between two heads");
 
     let [second] = keyed.claims([2]).await;
     record(&keyed.worker, retryable(&second)).await;
@@ -332,8 +332,8 @@ async fn ids_of_new_deliveries_follow_the_order_of_their_events() {
     assert_eq!(keyed.count(in_place).await, 50);
 }
 
-/// The pick is one round trip. The turns cannot be passed here, so whatever is sent after them has
-/// not waited for a response.
+/// Locking is one round trip. Advancing the keys is blocked here, so whatever is sent after that
+/// statement has not waited for a response.
 #[tokio::test]
 async fn next_event_of_a_key_needs_two_round_trips_and_one_claim() {
     let keyed = KeyedSubscription::new(3, "1").await;

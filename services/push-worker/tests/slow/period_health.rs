@@ -44,8 +44,8 @@ impl Scenario {
         self.rig.run(&sql).await;
     }
 
-    /// Changes the delivery that has the turn of the first key.
-    async fn change_turn(&self, assignments: &str) {
+    /// Changes the head of the first key.
+    async fn change_head(&self, assignments: &str) {
         let sql = format!(
             "update deliveries set {assignments}
              where key_hash = md5('1')::uuid and completed_at is null
@@ -73,7 +73,7 @@ async fn lag_counts_from_the_end_of_the_period_and_survives_replacement() {
 
     let overdue = "next_attempt_at = now() - interval '16 minutes',
         period_ends_at = now() - interval '16 minutes'";
-    scenario.change_turn(overdue).await;
+    scenario.change_head(overdue).await;
     scenario.add_events(1).await;
 
     let lag = scenario.lag().await;
@@ -82,7 +82,7 @@ async fn lag_counts_from_the_end_of_the_period_and_survives_replacement() {
     assert_eq!(scenario.troubles().await, "lagging");
 
     scenario
-        .change_turn("state = 'delivered', completed_at = now()")
+        .change_head("state = 'delivered', completed_at = now()")
         .await;
     assert_eq!(scenario.troubles().await, "");
 }
@@ -97,7 +97,7 @@ async fn old_failure_counts_only_if_a_waiting_delivery_has_inherited_it() {
     assert_eq!(scenario.troubles().await, "");
 
     scenario
-        .change_turn("key_failing_since = now() - interval '10 minutes'")
+        .change_head("key_failing_since = now() - interval '10 minutes'")
         .await;
     assert_eq!(scenario.troubles().await, "failing");
 }
@@ -109,19 +109,19 @@ async fn failing_key_stays_blocked_among_healthy_ones_until_it_succeeds() {
     let failed = "next_attempt_at = now() + interval '10 minutes', unsent = 1, unsent_total = 1,
         unsent_history = jsonb_build_array(
             jsonb_build_object('at', now() - interval '16 minutes'))";
-    scenario.change_turn(failed).await;
+    scenario.change_head(failed).await;
     assert_eq!(scenario.troubles().await, "", "it is only being retried");
 
     scenario.add_events(1).await;
     assert_eq!(scenario.troubles().await, "blocked");
 
-    scenario.change_turn("next_attempt_at = null").await;
-    assert_eq!(scenario.troubles().await, "blocked", "between two turns");
+    scenario.change_head("next_attempt_at = null").await;
+    assert_eq!(scenario.troubles().await, "blocked", "between two heads");
     scenario.add_events(1).await;
     assert_eq!(scenario.troubles().await, "blocked", "replaced again");
 
     scenario
-        .change_turn("state = 'delivered', completed_at = now()")
+        .change_head("state = 'delivered', completed_at = now()")
         .await;
     scenario.add_events(1).await;
     assert_eq!(scenario.troubles().await, "");

@@ -22,7 +22,7 @@ async fn worker_is_ready_while_one_subscription_fails_and_another_works() {
     rig.db.wait_for(QUARANTINED, "1").await;
     until_ready(&worker).await;
 
-    // The report is renewed after three seconds, in which more trials fail.
+    // The report is renewed after three seconds, in which more isolated batches fail.
     let expiry = "select max(quarantine_expires_at)::text from subscription_cursors";
     let first: String = rig.db.query_one(expiry, &[]).await.get(0);
     let is_renewed = format!("select ({expiry}) <> '{first}'");

@@ -552,7 +552,7 @@ pub async fn release(connection: &Connection, claims: &[ClaimedDelivery]) {
     assert_eq!(
         store::release(connection, &ids, &tokens)
             .await
-            .expect("give back"),
+            .expect("release"),
         claims.len()
     );
 }

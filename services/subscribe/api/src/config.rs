@@ -11,10 +11,10 @@ const MIN_KEEPALIVE: Duration = Duration::from_millis(100);
 const DEFAULT_RING_BYTES: u64 = 16 << 20;
 const DEFAULT_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The fewest connections that work: one each for LISTEN, new events and the pool.
+/// The minimum number of database connections: one each for LISTEN, new events and the pool.
 const MIN_CONNECTIONS: u64 = 3;
-/// The default connections besides backfill reads: two for LISTEN and new events, and four for
-/// other requests.
+/// By default, `max_connections` is `backfill_reads` plus this number: two connections for LISTEN
+/// and new events, and four for other requests.
 const CONNECTIONS_BESIDES_BACKFILL: usize = 6;
 
 /// The settings in the section `subscribe`.

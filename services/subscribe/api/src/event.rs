@@ -22,34 +22,35 @@ const BY_REFERENCE: &str = "@ref";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Event)]
 pub struct StreamEvent<'a> {
-    /// The provider's id, else `event_id`.
+    /// The provider's id of the event, or `event_id` if the provider sent none.
     pub provider_id: Cow<'a, str>,
-    /// The time that the provider signed.
+    /// The timestamp that the provider has signed, if there is one.
     pub provider_timestamp: Option<Timestamp>,
     /// When the relay stored the event.
     pub received_at: Timestamp,
-    /// One member per name in canonical case (`Webhook-Id`); repeated headers are joined by `, `.
+    /// The headers by name, in canonical case (`Webhook-Id`). Repeated headers are joined by `, `.
     #[schema(value_type = HashMap<String, String>)]
     pub headers: JoinedHeaders<'a>,
-    /// Base64, or `@ref` if the event is too long for a message: `body_ref` then says where the
-    /// body is.
+    /// The body in base64, or `@ref` if the event is too long for a message. `body_ref` then says
+    /// where the body is.
     #[schema(value_type = String)]
     pub body: Body<'a>,
-    /// In hexadecimal digits.
+    /// The SHA-256 of the body, in hexadecimal digits.
     pub body_sha256: String,
-    /// The path of the body, only with `@ref`.
+    /// The path from which to fetch the body. It is present only if `body` is `@ref`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub body_ref: Option<String>,
-    /// The length of the body, only with `@ref`.
+    /// The length of the body. It is present only if `body` is `@ref`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub body_bytes: Option<i64>,
-    /// The same in every attempt and replay: deduplicate on it.
+    /// The relay's id of the event. It is the same in every attempt and replay, so use it to detect
+    /// duplicates.
     pub event_id: Cow<'a, str>,
-    /// The position in the source.
+    /// The event's number within its source.
     pub sequence: i64,
     /// The HTTP method of the request.
     pub method: Cow<'a, str>,
-    /// Path and query. Credentials are masked.
+    /// The path and query of the request, with credentials masked.
     pub path: Cow<'a, str>,
     /// `[name, value]` for every header, in order and as sent. A value that is not UTF-8 is
     /// `{"base64": …}`. Reusable credentials and cookies are `***`, unless the token has the scope
@@ -58,13 +59,13 @@ pub struct StreamEvent<'a> {
     pub header_list: HeaderList<'a>,
     /// The event's type, if it has one.
     pub event_type: Option<Cow<'a, str>>,
-    /// An operator requested this event again.
+    /// Whether the event is sent again as a replay.
     pub replay: bool,
-    /// The headers that the source's scheme reads or signs, in lower case. Only if there are any.
+    /// The headers that the source's scheme reads or signs, in lower case. Omitted if empty.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     #[schema(value_type = Option<Vec<String>>)]
     pub scheme_headers: Cow<'a, [String]>,
-    /// The headers that hold the source's credential, in lower case. Only if there are any.
+    /// The headers that hold the source's credential, in lower case. Omitted if empty.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     #[schema(value_type = Option<Vec<String>>)]
     pub credential_headers: Cow<'a, [String]>,
@@ -137,7 +138,7 @@ impl<'de> Deserialize<'de> for Body<'_> {
 /// An event with its deliveries and its duplicates.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct EventDetail {
-    /// The event as a stream has it.
+    /// The event, in the same form as in a stream.
     #[serde(flatten)]
     pub event: StreamEvent<'static>,
     /// One entry for each subscription that delivers or delivered the event.
@@ -159,11 +160,11 @@ pub struct EventDelivery {
     pub state: DeliveryState,
     /// The number of attempts so far.
     pub attempts: i32,
-    /// Only for a pending delivery.
+    /// When the next attempt is due. Null unless the delivery is pending.
     pub next_attempt_at: Option<Timestamp>,
     /// When the delivery ended.
     pub completed_at: Option<Timestamp>,
-    /// Only for a failed delivery.
+    /// Why the delivery was given up. Null unless it has failed.
     pub failure: Option<FailureReason>,
     /// With `debounce`: the sequence of the newer event for which the delivery was cancelled.
     pub replaced_by: Option<i64>,
@@ -172,25 +173,25 @@ pub struct EventDelivery {
 /// An event without its headers and body.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EventSummary {
-    /// The provider's id, else `event_id`.
+    /// The provider's id of the event, or `event_id` if the provider sent none.
     pub provider_id: String,
-    /// The time that the provider signed.
+    /// The timestamp that the provider has signed, if there is one.
     pub provider_timestamp: Option<Timestamp>,
     /// When the relay stored the event.
     pub received_at: Timestamp,
     /// The relay's id of the event.
     pub event_id: String,
-    /// The position in the source.
+    /// The event's number within its source.
     pub sequence: i64,
     /// The HTTP method of the request.
     pub method: String,
-    /// Path and query. Credentials are masked.
+    /// The path and query of the request, with credentials masked.
     pub path: String,
     /// The event's type, if it has one.
     pub event_type: Option<String>,
     /// The length of the body.
     pub body_bytes: i64,
-    /// In hexadecimal digits.
+    /// The SHA-256 of the body, in hexadecimal digits.
     pub body_sha256: String,
     /// The sender's IP address.
     pub remote_addr: Option<String>,

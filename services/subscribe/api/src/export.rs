@@ -44,7 +44,7 @@ struct LineMetadata<'a> {
     headers: HeaderList<'a>,
 }
 
-/// The members of a line that name its event.
+/// The members of a line that identify its event.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct EventPosition {
     /// The name of the event's source.

@@ -46,9 +46,9 @@ text_enum! {
         Timeout = "timeout",
         /// The response is not HTTP/1.1.
         NotHttp = "not_http",
-        /// The script has cancelled the event.
+        /// The forwarder's transformation script has cancelled the event.
         Cancelled = "cancelled",
-        /// The script has failed, or the event's path is unsafe.
+        /// The transformation script has failed, or the event's path is unsafe.
         NotSent = "not_sent",
     }
 }
@@ -58,7 +58,7 @@ text_enum! {
 pub struct ForwardReport {
     /// The target's [`origin`].
     pub target: String,
-    /// At most [`MAX_RESULTS`].
+    /// The results of the forwarded events, at most [`MAX_RESULTS`].
     pub results: Vec<ForwardResult>,
 }
 
@@ -71,9 +71,9 @@ pub struct ForwardResult {
     pub is_replay: bool,
     /// Whether the forwarder gave the request a new signature.
     pub is_signed: bool,
-    /// From connecting to the end of the response.
+    /// The time from connecting to the end of the response.
     pub duration_ms: i32,
-    /// The status of the response. Set unless `error` is.
+    /// The HTTP status of the response. None if there is an `error` instead.
     pub status: Option<i32>,
     /// Why there is no response.
     pub error: Option<ForwardError>,
@@ -82,7 +82,7 @@ pub struct ForwardResult {
 }
 
 impl ForwardReport {
-    /// Checks the limits.
+    /// Checks that the target is an origin, and that the results are valid and within the limits.
     ///
     /// # Errors
     /// Names the first member that is invalid, without its value.

@@ -17,7 +17,7 @@ impl Serialize for JoinedHeaders<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut joined: Vec<(String, String)> = Vec::with_capacity(self.0.len());
         for (name, value) in self.0.iter() {
-            let name = canonical(name);
+            let name = to_canonical_case(name);
             let value = String::from_utf8_lossy(value);
             match joined
                 .iter_mut()
@@ -40,7 +40,7 @@ impl Serialize for JoinedHeaders<'_> {
 }
 
 /// Converts `webhook-id` to `Webhook-Id` like Go's `textproto`, which existing clients expect.
-fn canonical(name: &[u8]) -> String {
+fn to_canonical_case(name: &[u8]) -> String {
     let mut cased = Vec::with_capacity(name.len());
     let mut starts_word = true;
     for byte in name {

@@ -38,18 +38,18 @@ pub struct ListQuery {
     #[serde(deserialize_with = "time")]
     #[param(inline)]
     pub until: Option<Timestamp>,
-    /// The provider's id
+    /// Only events to which the provider has given this id
     #[serde(deserialize_with = "text")]
     pub provider_id: Option<String>,
-    /// The event's type
+    /// Only events of this type
     #[serde(rename = "type", deserialize_with = "text")]
     pub event_type: Option<String>,
     /// Only events that match this filter. A page can then be short or empty and still have a
     /// `next`
     #[serde(rename = "where", deserialize_with = "text")]
     pub filter: Option<String>,
-    /// Only events that this search finds: like `where`, but it may contain bare values, which
-    /// match in any field
+    /// Only events that this search finds. It is written like `where`, but may also contain values
+    /// without a field name, which match in any field
     #[serde(deserialize_with = "text")]
     pub q: Option<String>,
     /// Events per page [default: 50, in an export up to 1,000]
@@ -109,38 +109,40 @@ pub struct CountQuery {
 #[serde(default)]
 #[into_params(parameter_in = Query)]
 pub struct StreamQuery {
-    /// A sequence: only later events. `latest`: only new ones
+    /// Start after this sequence, or with `latest`, after the newest event
     #[serde(deserialize_with = "text")]
     pub since: Option<String>,
-    /// Only events that match this filter. Switches notices on
+    /// Only events that match this filter. It implies `notices=1`
     #[serde(rename = "where", deserialize_with = "text")]
     pub filter: Option<String>,
-    /// `1`: report in `hooks.notice` messages which events were left out
+    /// With `1`, the stream reports in `hooks.notice` messages which events it has left out
     #[serde(with = "flag", skip_serializing_if = "std::ops::Not::not")]
     #[param(value_type = Option<String>)]
     pub notices: bool,
 }
 
-/// The parameters of `GET /subscribe`.
+/// The parameters of `GET /subscribe`, which streams the events of several sources. Without
+/// `source`, it lists the sources instead.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 #[into_params(parameter_in = Query)]
 pub struct MultiStreamQuery {
-    /// The sources, at most 32
+    /// The sources to stream, at most 32
     #[serde(rename = "source", deserialize_with = "sources")]
     #[param(explode)]
     pub sources: Vec<String>,
-    /// `latest`: only new events. Or a cursor for each source: `a:123,b:7`
+    /// Start after these cursors, such as `a:123,b:7`, or with `latest`, after the newest events
     #[serde(deserialize_with = "text")]
     pub since: Option<String>,
-    /// Only events that match this filter. Switches notices on
+    /// Only events that match this filter. It implies `notices=1`
     #[serde(rename = "where", deserialize_with = "text")]
     pub filter: Option<String>,
-    /// `1`: report in `hooks.notice` messages which events were left out
+    /// With `1`, the stream reports in `hooks.notice` messages which events it has left out
     #[serde(with = "flag", skip_serializing_if = "std::ops::Not::not")]
     #[param(value_type = Option<String>)]
     pub notices: bool,
-    /// `1`, without `source`: also list the removed sources that have had events
+    /// With `1`, the list of sources includes removed sources that have had events. It can't be
+    /// combined with `source`
     #[serde(with = "flag", skip_serializing_if = "std::ops::Not::not")]
     #[param(value_type = Option<String>)]
     pub removed: bool,

@@ -104,7 +104,7 @@ pub struct Notice<'a> {
     pub last: Option<i64>,
     /// Always `@none`. It is not base64, so that old clients skip the message as malformed.
     pub body: Cow<'a, str>,
-    /// Only in a stream of several sources.
+    /// The source that the notice is about. It is present only in a stream of several sources.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<Cow<'a, str>>,
 }

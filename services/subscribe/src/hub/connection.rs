@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 /// A handle to the pinned connection.
 ///
-/// Cheap to clone. Only the head watcher opens the connection. All clones may use it concurrently:
-/// statements are pipelined.
+/// Cheap to clone. Only the head watcher (`heads.rs`) opens the connection. All clones may use it
+/// concurrently, because statements are pipelined.
 #[derive(Debug, Clone)]
 pub struct PinnedConnection {
     target: DatabaseTarget,
@@ -30,7 +30,7 @@ impl PinnedConnection {
         }
     }
 
-    /// Opens the connection and retries until that succeeds. Only for the head watcher.
+    /// Opens the connection and retries until that succeeds. Only the head watcher may call this.
     pub async fn open(&self, pause: &mut ReconnectBackoff) -> Arc<Connection> {
         loop {
             match connect(&self.target, &ConnectionOptions::service("hooks-subscribe")).await {
@@ -108,7 +108,7 @@ impl PinnedConnection {
     }
 
     /// Waits until the connection is discarded or replaced.
-    pub async fn lost(&self, connection: &Arc<Connection>) {
+    pub async fn wait_until_lost(&self, connection: &Arc<Connection>) {
         let mut updates = self.connection.subscribe();
         let _ = updates
             .wait_for(|current| !is_same(current, connection))

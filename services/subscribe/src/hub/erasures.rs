@@ -8,14 +8,15 @@ use hooks_subscribe_api::revision::LogRevision;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How often to check for erasures. This also limits how often a long series of them reloads the
-/// rings.
+/// How often to check for erasures. This also limits how often a long series of erasures reloads
+/// the feeds.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a check allows sending from memory. An erasure must take effect within five seconds
-/// (stream.md).
+/// How long after a check events may be sent from memory. An erasure must take effect within five
+/// seconds (stream.md).
 const VALID_FOR: Duration = Duration::from_secs(4);
 
-/// The newest check. All events in memory were read after the change that set `revision`.
+/// The newest check for erasures. All events in memory were read after the change that set
+/// `revision`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ErasureCheck {
     revision: LogRevision,
@@ -30,7 +31,8 @@ impl ErasureCheck {
 }
 
 impl Hub {
-    /// Whether events in memory may be sent now. If not, a wake-up follows when they may.
+    /// Whether events in memory may be sent now. If not, the feeds wake their listeners once
+    /// sending is allowed again.
     pub fn may_send(&self) -> bool {
         self.erasure_check
             .read()
@@ -50,7 +52,7 @@ impl Hub {
         Ok(())
     }
 
-    /// Polls while any source has a ring. Never returns.
+    /// Polls the revision while any feed is active. Never returns.
     pub(super) async fn watch_erasures(self: Arc<Self>) {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -67,7 +69,7 @@ impl Hub {
         }
     }
 
-    /// Records a check. Reloads all rings if the revision has changed, and wakes paused listeners.
+    /// Records a check. Reloads all feeds if the revision has changed, and wakes paused listeners.
     fn apply_check(&self, check: ErasureCheck) {
         // Listeners wait for this lock, so none sees the new check together with old events.
         let mut last = self.erasure_check.write();

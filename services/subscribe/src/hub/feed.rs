@@ -32,7 +32,7 @@ pub struct Feed {
     replays: Mutex<ReplayBuffer>,
     head: watch::Sender<SourceHead>,
     generation: AtomicU64,
-    /// The highest [`SourceHead::credential_locations`] so far.
+    /// The highest value of [`SourceHead::credential_locations`] that the feed has seen.
     credential_locations: Mutex<i32>,
     wake: watch::Sender<()>,
     activity: Mutex<Activity>,
@@ -132,8 +132,8 @@ impl Feed {
         self.wake.send_replace(());
     }
 
-    /// Counts one more listener. Returns true if that makes the feed active, in which case the
-    /// caller must start the task that fills it.
+    /// Counts a new listener. Returns true if that makes the feed active, in which case the caller
+    /// must start the task that fills it.
     pub(super) fn add_listener(&self) -> bool {
         let mut activity = self.activity.lock();
         activity.listeners += 1;
@@ -174,7 +174,7 @@ impl Feed {
     /// Stores a newer head and ignores an older one, because several tasks read heads. Only
     /// [`Feed::reset`] lowers it.
     pub fn advance_head(&self, head: SourceHead) {
-        self.follow_credentials(head.credential_locations);
+        self.reload_if_more_credentials(head.credential_locations);
 
         if head.has_other_log_than(self.head()) {
             self.reset(head);
@@ -193,7 +193,7 @@ impl Feed {
 
     /// Drops the ring if the source now has credentials in another header or parameter, because the
     /// messages in the ring don't mask those.
-    fn follow_credentials(&self, locations: i32) {
+    fn reload_if_more_credentials(&self, locations: i32) {
         // The lock is held throughout, so that no new listener can read from the old ring.
         let mut highest = self.credential_locations.lock();
         if locations > *highest {
@@ -214,8 +214,8 @@ impl Feed {
     }
 
     fn drop_ring(&self, change_head: impl FnOnce(&mut SourceHead)) {
-        // The generation changes under both locks, so that `load` and `add_replay` can't store
-        // what was read in the old one.
+        // The generation changes under both locks, so that `load` and `add_replay` can't store what
+        // was read in the old generation.
         let mut ring = self.ring.write();
         let _replays = self.replays.lock();
 
@@ -243,7 +243,7 @@ impl Feed {
         self.head.subscribe()
     }
 
-    /// Notifies of new events, replays and changed rules.
+    /// Returns a channel that signals new events, replays and changed rules.
     pub fn watch(&self) -> watch::Receiver<()> {
         self.wake.subscribe()
     }
@@ -258,7 +258,8 @@ impl Feed {
             .collect()
     }
 
-    /// Creates the ring, and empties the replays of the events that are `gone`.
+    /// Creates the ring, and empties the replays of the events in `gone`, which are no longer
+    /// stored.
     ///
     /// `generation` is the feed's generation before `initial` and `gone` were read. If it has
     /// changed since, this stores nothing and returns false.
@@ -303,7 +304,8 @@ impl Feed {
 
     /// Looks up the event after `cursor` in the ring.
     ///
-    /// Returns `None` while the ring is being loaded or the source is paused. A wake-up follows.
+    /// Returns `None` while the ring is being loaded or the source is paused. The listeners are
+    /// woken when that ends.
     pub fn next_after(&self, cursor: i64) -> Option<Lookup> {
         if self.rules().paused {
             return None;

@@ -7,8 +7,8 @@ use crate::store;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Keeps the feed's ring current, until the source has had no listener for `ring_idle`. A new ring
-/// starts with up to `initial_bytes` of stored events.
+/// Keeps the feed's ring buffer current, until the source has had no listener for `ring_idle`. A
+/// new ring starts with up to `initial_bytes` of stored events.
 pub(super) async fn fill(
     feed: &Feed,
     pinned: &PinnedConnection,

@@ -30,7 +30,7 @@ struct FilterTable {
 #[derive(Debug, Clone)]
 pub struct FilterSet {
     filters: Vec<Arc<SharedFilter>>,
-    /// Higher than the numbers of all filters that were in use when the set was made.
+    /// A number above those of all filters in the set.
     number_limit: u64,
 }
 
@@ -88,7 +88,7 @@ pub struct FilterMatches(Mutex<FilterResults>);
 
 #[derive(Debug, Default)]
 struct FilterResults {
-    /// All filters in use with lower numbers have been checked.
+    /// The event has been checked against all filters in use whose number is below this.
     number_limit: u64,
     /// The numbers of the filters that match.
     matching: Vec<u64>,

@@ -114,10 +114,10 @@ impl HeadWatcher {
                     }
                     ChangeHint::Replay => self.hub.replay_hint.notify_one(),
                     ChangeHint::Tokens => self.hub.token_hint.notify_one(),
-                    ChangeHint::ManagedSources => self.hub.live.hint(),
+                    ChangeHint::ManagedSources => self.hub.live_sources.hint(),
                     ChangeHint::Push => {}
                 },
-                () = self.hub.pinned.lost(connection) => return WakeUp::ConnectionLost,
+                () = self.hub.pinned.wait_until_lost(connection) => return WakeUp::ConnectionLost,
                 () = sleep_until(next_poll) => {}
             }
         }

@@ -1,4 +1,4 @@
-//! The memory that one listener keeps until its client has read it: a page of events, and the
+//! The memory that one listener keeps until its client has read it: a page of events, and the HTTP
 //! server's copy of the message that is being sent.
 
 use super::prepared::PreparedPage;
@@ -7,8 +7,8 @@ use hooks_core::server::quota::{Quota, QuotaShare};
 use tokio_util::task::AbortOnDropHandle;
 use uuid::Uuid;
 
-/// What a page reserves until its size is known. That is enough for the largest message in its
-/// masked and its unmasked form, and for the server's copy of it.
+/// The memory that a page reserves until its size is known. That is enough for the largest message
+/// in its masked and its unmasked form, and for the server's copy of it.
 pub(super) const PAGE_ESTIMATE_BYTES: usize = 3 * MAX_MESSAGE_BYTES;
 /// Messages up to this size need no reservation, because they fit into the server's write buffer.
 const UNCOUNTED_MESSAGE_BYTES: usize = 32 << 10;
@@ -38,8 +38,8 @@ pub struct MessageMemory {
     quota: Quota,
     client: Uuid,
     reserved: Option<QuotaShare>,
-    /// Waits for the quota. This is a task, because nobody polls a stalled listener, whose place in
-    /// the quota's queue would then block the other streams of its client.
+    /// The task that waits for the quota. It is a separate task, because nobody polls a stalled
+    /// listener, whose place in the quota's queue would then block the other streams of its client.
     waiting: Option<AbortOnDropHandle<QuotaShare>>,
 }
 

@@ -48,14 +48,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use uuid::Uuid;
 
-/// How long a request waits for the first load of the sources: as long as it would for a database
-/// connection.
+/// How long a request waits until the managed sources are first loaded. It would wait as long for a
+/// database connection.
 const LOAD_WAIT: Duration = Duration::from_secs(3);
 /// The memory for the pages of listeners that are behind. Even the share that a single client may
 /// take is enough for the default number of `backfill_reads`.
 const PAGE_MEMORY_BYTES: usize = 64 << 20;
-/// The memory for the server's copies of large messages from a feed. The share that a single client
-/// may take holds 24 messages of the largest size.
+/// The memory for the HTTP server's copies of large messages from a feed. The share that a single
+/// client may take holds 24 messages of the largest size.
 const MESSAGE_MEMORY_BYTES: usize = 32 << 20;
 
 #[derive(Debug, Clone)]
@@ -72,7 +72,7 @@ pub struct HubSettings {
 #[derive(Debug)]
 pub struct Hub {
     feeds: RwLock<HashMap<String, Arc<Feed>>>,
-    live: LiveSources,
+    live_sources: LiveSources,
     /// The rules of each source. Locked during an update, so that an older snapshot never replaces
     /// a newer one.
     rules: Mutex<RulesBySource>,
@@ -85,10 +85,12 @@ pub struct Hub {
     backfill_permits: Arc<Semaphore>,
     /// Limits the memory for the pages of listeners that are behind.
     pub page_memory: Quota,
-    /// Limits the copies of large messages. It is separate, so that backfill delays no new event.
+    /// Limits the memory for the HTTP server's copies of large messages. It is separate, so that
+    /// backfill delays no new event.
     pub message_memory: Quota,
     metrics: SubscribeMetrics,
     shutdown: CancellationToken,
+    /// Notified when there may be new replay requests.
     replay_hint: Notify,
     replay_start: OnceCell<i64>,
     erasure_check: RwLock<Option<ErasureCheck>>,
@@ -100,7 +102,7 @@ impl Hub {
     /// Starts the tasks of the hub on the current runtime. They end at shutdown.
     pub fn start(
         settings: HubSettings,
-        live: LiveSources,
+        live_sources: LiveSources,
         database: Database,
         metrics: SubscribeMetrics,
         essential: &EssentialTasks,
@@ -108,7 +110,7 @@ impl Hub {
     ) -> Arc<Self> {
         let hub = Arc::new(Self {
             feeds: RwLock::default(),
-            live,
+            live_sources,
             rules: Mutex::default(),
             is_loaded: watch::Sender::new(false),
             pinned: PinnedConnection::new(settings.target.clone()),
@@ -163,7 +165,7 @@ impl Hub {
     /// Switches to the newest snapshot of the sources, and returns the feeds of removed sources.
     pub fn update_sources(&self) -> Vec<Arc<Feed>> {
         let mut all_rules = self.rules.lock();
-        let snapshot = self.live.current();
+        let snapshot = self.live_sources.current();
         all_rules.update(&snapshot);
 
         let mut feeds = self.feeds.write();
@@ -190,7 +192,7 @@ impl Hub {
     ///
     /// # Errors
     /// If they have not been loaded yet. A source without a feed may then still exist.
-    pub async fn sources_loaded(&self) -> Result<(), StoreError> {
+    pub async fn wait_for_sources(&self) -> Result<(), StoreError> {
         let mut is_loaded = self.is_loaded.subscribe();
         let loading = is_loaded.wait_for(|is_loaded| *is_loaded);
 
@@ -204,13 +206,13 @@ impl Hub {
     /// The feed that a request names, or `None` if there is no such source.
     ///
     /// # Errors
-    /// As [`Self::sources_loaded`].
+    /// As [`Self::wait_for_sources`].
     pub async fn find(&self, source: &str) -> Result<Option<Arc<Feed>>, StoreError> {
         if let Some(feed) = self.feed(source) {
             return Ok(Some(feed));
         }
 
-        self.sources_loaded().await?;
+        self.wait_for_sources().await?;
         Ok(self.feed(source))
     }
 
@@ -263,7 +265,7 @@ impl Hub {
     }
 
     /// Waits until the database is reachable.
-    pub async fn reachable(&self) {
+    pub async fn wait_until_reachable(&self) {
         self.pinned.connection().await;
     }
 
@@ -290,7 +292,7 @@ impl Hub {
         self.database.spawn(task).detach();
     }
 
-    /// Returns those of the tokens that are valid, or `None` if the statement fails.
+    /// Returns the valid tokens among `ids`, or `None` if the statement fails.
     ///
     /// This uses the pinned connection, because any client can keep the pool busy, and a revoked
     /// token would then go on getting events.
@@ -319,8 +321,8 @@ impl Hub {
         self.database.spawn(checking)
     }
 
-    /// Reads the next page for a listener whose cursor is older than the ring. Waits for memory and
-    /// a free backfill slot, and retries until it succeeds.
+    /// Reads the next page for a listener whose cursor is older than the feed's events. Waits for
+    /// memory and a backfill permit, and retries until it succeeds.
     pub fn read_page(&self, client: Uuid, request: PageRequest) -> AbortOnDropHandle<ReservedPage> {
         let reading = read_page_with_retries(
             self.database.clone(),

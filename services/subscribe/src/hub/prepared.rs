@@ -19,7 +19,7 @@ pub struct PreparedEvent {
     /// The message with masked credentials, which all filters see. Empty if the event was erased,
     /// or if it is stale and so its content was not read.
     pub message: Bytes,
-    /// The message for tokens with the scope `credentials`. None if it is the same.
+    /// The message for tokens with the scope `credentials`. None if it equals `message`.
     pub with_credentials: Option<Bytes>,
     /// Whether the event was erased. Listeners then move their cursor past it and send nothing.
     pub is_erased: bool,
@@ -87,7 +87,7 @@ impl PreparedEvent {
         }
     }
 
-    /// The bytes of its messages.
+    /// The size of its masked and unmasked messages together.
     pub fn message_bytes(&self) -> usize {
         self.message.len() + self.with_credentials.as_ref().map_or(0, Bytes::len)
     }
@@ -104,7 +104,7 @@ impl PreparedEvent {
 pub struct PreparedPage {
     pub events: Vec<Arc<PreparedEvent>>,
     pub through: i64,
-    /// Events that retention removed between the cursor and the first event. Only set if the
-    /// request has `resumes`.
+    /// The events that retention has deleted between the cursor and the first event. They are
+    /// counted only if `PageRequest::resumes` is true.
     pub expired: Option<MissedEvents>,
 }

@@ -10,19 +10,20 @@ use std::sync::Arc;
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
-/// Maximum rows per read if stale events are skipped. A thousand skipped events cost as little as a
-/// few sent ones.
+/// The maximum number of rows per read while stale events are skipped. A thousand skipped events
+/// cost as little as a few sent ones.
 const PAGE_ROWS: i64 = 1_000;
 /// The assumed size of an event, which turns a read's byte limit into a row limit. The row limit
 /// must be low, because PostgreSQL reads all those rows before it applies the byte limit.
 const TYPICAL_EVENT_BYTES: i64 = 1 << 10;
-/// Maximum bytes per read. Small, because every listener that catches up keeps a page until its
-/// client has read it.
+/// The maximum size of a page. It is small, because every listener that catches up keeps a page
+/// until its client has read it.
 const PAGE_BYTES: i64 = 128 << 10;
-/// Maximum bytes per read of new events. Larger, because one read serves all listeners.
+/// The maximum size of a read of new events. It is larger than a page, because one read serves all
+/// listeners.
 const TAIL_BYTES: i64 = 1 << 20;
-/// Maximum number of events in a new ring.
-const FIRST_ROWS: i64 = 1_000;
+/// The maximum number of events with which a feed's ring buffer starts.
+const INITIAL_ROWS: i64 = 1_000;
 
 /// Which events to read.
 #[derive(Debug, Clone)]
@@ -89,7 +90,7 @@ pub async fn newest(
     let day = Day::containing(head.received_at);
     let query = DayQuery {
         after: head.sequence,
-        max_rows: FIRST_ROWS,
+        max_rows: INITIAL_ROWS,
         max_bytes,
         ..day_query(request, day)
     };

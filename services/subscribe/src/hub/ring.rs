@@ -32,7 +32,7 @@ pub enum Lookup {
     /// No event after the cursor, up to and including this sequence.
     NothingUpTo(i64),
     /// The cursor is older than the ring, so the next events must be read from the database.
-    BeforeRing,
+    ReadFromDatabase,
 }
 
 impl Lookup {
@@ -41,7 +41,7 @@ impl Lookup {
         match self {
             Self::Next(event) => event.sequence > cursor + 1,
             Self::NothingUpTo(tail) => *tail > cursor,
-            Self::BeforeRing => false,
+            Self::ReadFromDatabase => false,
         }
     }
 }
@@ -75,7 +75,7 @@ impl RingBuffer {
     /// Looks up the first event after `cursor`.
     pub fn next_after(&self, cursor: i64) -> Lookup {
         if cursor < self.base {
-            return Lookup::BeforeRing;
+            return Lookup::ReadFromDatabase;
         }
 
         let index = self
@@ -161,7 +161,7 @@ mod tests {
             next(&ring, i64::MAX),
             Err("NothingUpTo(1000020)".to_owned())
         );
-        assert_eq!(next(&ring, 2), Err("BeforeRing".to_owned()));
+        assert_eq!(next(&ring, 2), Err("ReadFromDatabase".to_owned()));
     }
 
     #[test]
@@ -173,7 +173,7 @@ mod tests {
         assert!(ring.memory_bytes() <= 4_000);
         assert_eq!(next(&ring, 5), Err("NothingUpTo(5)".to_owned()));
         assert_eq!(next(&ring, 4), Ok(5));
-        assert_eq!(next(&ring, 0), Err("BeforeRing".to_owned()));
+        assert_eq!(next(&ring, 0), Err("ReadFromDatabase".to_owned()));
     }
 
     #[test]

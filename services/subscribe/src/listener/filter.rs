@@ -12,12 +12,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-/// The shortest interval between two notices of events that were left out.
+/// The minimum time between two notices about events that were left out.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(1);
 /// After this many events were left out in a row, the thread's other clients get a chance to run.
 const LEFT_OUT_PER_YIELD: u64 = 64;
 
-/// Which listeners can get an event. That decides against which filters it is checked.
+/// Which listeners can get an event. That decides which filters the event is checked against.
 #[derive(Clone, Copy)]
 pub enum Audience {
     /// The event comes from the feed, so the filters of all listeners are checked together.

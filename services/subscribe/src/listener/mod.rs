@@ -49,19 +49,20 @@ pub struct StreamOptions {
     pub keepalive: Duration,
 }
 
-/// The stream of one client. The registry and the feed know of it until it is dropped.
+/// The stream of one client. It is listed in the registry and counted by the feed until it is
+/// dropped.
 #[derive(Debug)]
 pub struct Listener {
     hub: Arc<Hub>,
     feed: Arc<Feed>,
-    /// Changes when the feed has something new.
+    /// The channel that signals when the feed has something new.
     wake: watch::Receiver<()>,
     registry: Registry,
     /// This listener's entry in the registry.
     stream: Arc<OpenStream>,
 
     phase: Phase,
-    /// The last sequence that was sent, skipped or left out.
+    /// The last sequence that was sent, skipped as stale, or left out by the filter.
     cursor: i64,
     /// The stale events that the initial backfill has skipped.
     skipped: MissedEvents,
@@ -71,7 +72,7 @@ pub struct Listener {
     pager: Pager,
     filter: ListenerFilter,
     queue: SendQueue,
-    /// The memory for the server's copy of a message that comes from the feed.
+    /// The memory for the HTTP server's copy of a message that comes from the feed.
     message_memory: MessageMemory,
 }
 
@@ -139,7 +140,7 @@ impl Listener {
         Some(listener)
     }
 
-    pub fn open_stream(&self) -> &Arc<OpenStream> {
+    pub fn registry_entry(&self) -> &Arc<OpenStream> {
         &self.stream
     }
 
@@ -232,7 +233,7 @@ impl Listener {
             target: hooks_core::telemetry::logging::target::STALE_EVENT,
             source:% = self.feed.source,
             seq = event.sequence,
-            // The original design gives the provider's id this name.
+            // The original design (ADR 45) calls the provider's id `delivery_id`.
             delivery_id = &*event.provider_id,
             age:? = age,
             skew_window:? = skew_window;
@@ -320,7 +321,7 @@ impl Listener {
                 Lookup::Next(event) if event.is_erased => self.set_cursor(event.sequence),
                 Lookup::Next(event) => return ReadOutcome::Event(event),
                 Lookup::NothingUpTo(tail) => return ReadOutcome::NothingUpTo(tail),
-                Lookup::BeforeRing => {
+                Lookup::ReadFromDatabase => {
                     // Memory may be reserved for an event that has left the feed in the meantime.
                     self.message_memory.release();
 
@@ -352,7 +353,7 @@ impl Listener {
         // If sequences are missing right after the cursor of a client that has reconnected, only
         // the database can tell whether retention has deleted their events.
         if self.pager.is_resuming_at(self.cursor) && lookup.has_gap_after(self.cursor) {
-            return Some(Lookup::BeforeRing);
+            return Some(Lookup::ReadFromDatabase);
         }
         Some(lookup)
     }

@@ -17,7 +17,7 @@ pub struct Pager {
     events: VecDeque<Arc<PreparedEvent>>,
     /// The last sequence that the page covers.
     end: i64,
-    /// The feed's generation when the page was read.
+    /// The value of [`Feed::generation`] when the page was read.
     generation: u64,
     /// The page's memory, which stays reserved until its last message is written.
     memory: Option<QuotaShare>,

@@ -40,7 +40,7 @@ pub(super) async fn list(
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let query = query?;
-    let conditions = conditions(&query, &filter)?;
+    let conditions = parse_conditions(&query, &filter)?;
 
     let scan_query = query.clone();
     let reading = context.service.database.read(async move |connection| {
@@ -74,7 +74,7 @@ pub(super) async fn export(
     let token = authorized_token(&context, &path.source).await?;
     let mut query = query?;
     query.order.get_or_insert(Order::OldestFirst);
-    let conditions = conditions(&query, &filter)?;
+    let conditions = parse_conditions(&query, &filter)?;
 
     let page = read_export(&context, &token, &path.source, &query, conditions).await?;
 
@@ -144,7 +144,7 @@ async fn measure(lines: Vec<OpenLine>) -> Result<usize, RequestError> {
         .map_err(|_| RequestError::TooManyConnections)
 }
 
-fn conditions(
+fn parse_conditions(
     query: &ListQuery,
     header: &FilterHeader,
 ) -> Result<Arc<ContentConditions>, RequestError> {
@@ -311,7 +311,7 @@ async fn load_body(
     sequence: i64,
 ) -> Result<Option<Bytes>, RequestError> {
     let service = &context.service;
-    let finding = service.database.read(async move |connection| {
+    let lookup = service.database.read(async move |connection| {
         let Some(day) = store::day_containing(&connection, &source, sequence).await? else {
             return Ok(None);
         };
@@ -319,7 +319,7 @@ async fn load_body(
         let max_body_bytes = 0;
         store::event(&connection, &source, sequence, day, max_body_bytes).await
     });
-    let Some(stored) = finding.await? else {
+    let Some(stored) = lookup.await? else {
         return Ok(None);
     };
 

@@ -81,7 +81,8 @@ impl ReportPolicy {
     }
 }
 
-/// The target that a forwarder names when it opens its stream. None for any other client.
+/// The origin to which a forwarder sends events, from the request that opens its stream. None for
+/// any other client.
 pub(super) fn forward_target(request: &HttpRequest) -> Result<Option<String>, FieldError> {
     let Some(value) = request.headers().get(TARGET_HEADER) else {
         return Ok(None);
@@ -108,7 +109,7 @@ pub(super) async fn record(
         .await?
         .ok_or(RequestError::UnknownSource)?;
 
-    let mut report = read(body).await?;
+    let mut report = read_report(body).await?;
     let stores_responses = service.reports.wanted() == WantedReports::Responses;
     for result in &mut report.results {
         let text = result
@@ -128,7 +129,7 @@ pub(super) async fn record(
     Ok(HttpResponse::NoContent().finish())
 }
 
-async fn read(body: Payload) -> Result<ForwardReport, RequestError> {
+async fn read_report(body: Payload) -> Result<ForwardReport, RequestError> {
     let invalid = |message: &str| RequestError::InvalidReport(message.to_owned().into());
 
     let bytes = match timeout(REPORT_TIMEOUT, body.to_bytes_limited(MAX_REPORT_BYTES)).await {

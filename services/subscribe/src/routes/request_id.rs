@@ -17,11 +17,11 @@ pub async fn request_id(
     request: ServiceRequest,
     next: Next<impl MessageBody>,
 ) -> Result<ServiceResponse<impl MessageBody>, Error> {
-    let client_id = request
+    let sent_id = request
         .headers()
         .get(&REQUEST_ID)
         .map(HeaderValue::as_bytes);
-    let id = ids::request_id_or_new(client_id, OffsetDateTime::now_utc());
+    let id = ids::request_id_or_new(sent_id, OffsetDateTime::now_utc());
 
     let mut response = next.call(request).await?;
     let rejection = response

@@ -99,7 +99,7 @@ async fn list_sources(
         return Err(FieldError::new("removed", "cannot be combined with `source`").into());
     }
 
-    context.service.hub.sources_loaded().await?;
+    context.service.hub.wait_for_sources().await?;
     let mut sources = context.service.hub.sources();
 
     if query.removed {
@@ -195,7 +195,7 @@ async fn open_later(
     let service = &context.service;
     let mut pause = ReconnectBackoff::default();
     loop {
-        service.hub.reachable().await;
+        service.hub.wait_until_reachable().await;
         pause.wait().await;
         match open(context, request).await {
             Err(RequestError::Unavailable(_)) => {}
@@ -290,7 +290,7 @@ fn response(
         .insert_header((header::CONTENT_TYPE, EVENT_STREAM))
         .insert_header((header::CACHE_CONTROL, "no-cache, no-transform"))
         .insert_header((ACCEL_BUFFERING, "no"))
-        .insert_header((KEEPALIVE, seconds(service.settings.keepalive)))
+        .insert_header((KEEPALIVE, format_seconds(service.settings.keepalive)))
         .streaming(stream);
     EventStream(response)
 }
@@ -310,6 +310,6 @@ fn cut_after(
 }
 
 /// Formats seconds without needless decimals: `15`, `0.2`.
-fn seconds(duration: Duration) -> String {
+fn format_seconds(duration: Duration) -> String {
     duration.as_secs_f64().to_string()
 }

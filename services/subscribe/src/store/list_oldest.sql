@@ -1,4 +1,4 @@
--- Like list_newest, but oldest first.
+-- Like list_newest.sql, but oldest first.
 select sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
     body_sha256, octet_length(body)::bigint as body_bytes, host(remote_addr) as remote_addr,
     octet_length(headers)::bigint as header_bytes

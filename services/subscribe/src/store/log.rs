@@ -84,10 +84,10 @@ hooks_core::statements! {
 pub struct SourceHead {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
-    /// Changes when the log may have lost events. 0 if it is not known.
+    /// A number that changes when the log may have lost events, or 0 if it is not known.
     pub log_version: i64,
-    /// In how many locations, such as headers, the source has had credentials. When this grows,
-    /// cached messages may show a credential that must now be masked.
+    /// The number of locations, such as headers, in which the source has had credentials. When this
+    /// grows, cached messages may show a credential that must now be masked.
     pub credential_locations: i32,
 }
 
@@ -284,7 +284,7 @@ pub struct DayQuery<'a> {
     pub after: i64,
     pub day: Day,
     pub max_rows: i64,
-    /// Approximate limit for bodies and headers. At least one event is read.
+    /// The approximate limit for the size of all bodies and headers. At least one event is read.
     pub max_bytes: i64,
     /// Events signed before this are stale: their headers and body are not read.
     pub fresh_from: Option<OffsetDateTime>,
@@ -330,7 +330,8 @@ impl StoredEvent {
 pub struct PageRow {
     pub stored: StoredEvent,
     pub stale: bool,
-    /// Pages include erased events, because a missing sequence would look like an expired event.
+    /// Whether the event was erased. Pages include such events, because a missing sequence would
+    /// look like an expired event.
     pub is_erased: bool,
 }
 

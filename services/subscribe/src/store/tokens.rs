@@ -6,8 +6,8 @@ use tokio_postgres::Error;
 use uuid::Uuid;
 
 hooks_core::statements! {
-    /// The valid token with hash `$hash`. `is_use_recorded`: its last use was written within the
-    /// last minute.
+    /// The valid token with hash `$hash`. `is_use_recorded` says whether its last use was written
+    /// within the last minute.
     FIND_TOKEN =
         "select id, client_id, reads, reads_credentials,
             coalesce(last_used_at > now() - interval '1 minute', false) as is_use_recorded

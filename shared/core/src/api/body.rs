@@ -6,7 +6,7 @@ use crate::FieldError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-/// How much of an unknown member's name an error repeats.
+/// How many characters of an unknown member's name an error quotes.
 const MAX_QUOTED_NAME_CHARS: usize = 40;
 
 /// Reads a whole body. An empty body counts as `{}`.

@@ -67,7 +67,7 @@ impl<T: ToSchema> ToSchema for Page<T> {
 /// Advice on a search that has found nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SearchHint {
-    /// What may be the reason, for people to read. The wording is not stable.
+    /// A possible reason, for people to read. The wording is not stable.
     pub message: String,
     /// A value for `q` that may find more.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -105,11 +105,11 @@ impl Service {
 /// How to open the LISTEN connection.
 #[derive(Debug, Clone)]
 pub enum ListenSetting {
-    /// With `database_url`.
+    /// Connect to `database_url`.
     Same,
-    /// With another URL, which bypasses a transaction pooler.
+    /// Connect to another URL, which bypasses a transaction pooler.
     Url(Secret),
-    /// Only poll.
+    /// Don't use LISTEN, and only poll.
     Off,
 }
 
@@ -160,7 +160,7 @@ pub struct Config {
     /// The first 16 hex digits of the file's SHA-256. `hooksctl doctor` compares it between
     /// services.
     pub hash: String,
-    /// Settings of sources that are valid but probably a mistake.
+    /// Warnings about settings of sources that are valid but probably a mistake.
     pub warnings: Vec<String>,
     /// The program that has read the file.
     pub service: Service,
@@ -258,7 +258,8 @@ pub fn load_with<T: ReadConfig>(
     parse(&file, &text, &folder, service, env)
 }
 
-/// The longest text that [`parse_yaml`] accepts. A typical verifier has a few hundred bytes.
+/// The maximum length of a text that [`parse_yaml`] accepts. A typical verifier has a few hundred
+/// bytes.
 const MAX_SNIPPET_BYTES: usize = 256 * 1024;
 
 /// Parses a part of a configuration, such as one verifier.

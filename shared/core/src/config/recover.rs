@@ -18,7 +18,7 @@ pub struct RecoverSettings {
     pub api_url: String,
     /// The time between two checks.
     pub every: Duration,
-    /// The token or key for the API. Only ingest reads it; elsewhere it is empty.
+    /// The token or API key. Only ingest reads it, so it is empty in other programs.
     pub credential: Secret,
 }
 
@@ -57,7 +57,7 @@ impl RecoveryProvider {
 }
 
 impl RecoverSettings {
-    /// Which member of `recover` has the credential. For a mapping that is not parsed yet.
+    /// The name of the member that has the credential, in a `recover` that is not parsed yet.
     pub fn credential_name(recover: &serde_json::Value) -> &'static str {
         if recover["with"] == "github" && recover["app"].is_null() {
             "token"
@@ -86,7 +86,7 @@ impl RecoverSettings {
     /// Reads the mapping `recover`. Without `with_secrets`, only checks that the credential is set.
     pub(super) fn read(table: ConfigTable<'_>, with_secrets: bool) -> Option<Self> {
         let provider = match table.text("with").as_deref() {
-            Some("github") => github(&table)?,
+            Some("github") => read_github(&table)?,
             Some("stripe") => RecoveryProvider::Stripe {
                 hook: table.text("hook"),
             },
@@ -101,7 +101,7 @@ impl RecoverSettings {
             table.reject("every", "must be from 1m to 1d");
         }
         let api_url = table
-            .parsed("api_url", api_address)
+            .parsed("api_url", parse_api_url)
             .unwrap_or_else(|| provider.default_api_url().to_owned());
 
         let key = provider.credential_key();
@@ -137,7 +137,7 @@ fn read_credential(table: &ConfigTable<'_>, provider: &RecoveryProvider) -> Opti
 }
 
 /// Reads which GitHub webhook to ask about. It belongs to a repository, an organization or an app.
-fn github(table: &ConfigTable<'_>) -> Option<RecoveryProvider> {
+fn read_github(table: &ConfigTable<'_>) -> Option<RecoveryProvider> {
     let owner_keys = ["repository", "organization", "app"];
     if owner_keys.iter().filter(|key| table.has(key)).count() != 1 {
         table.reject(
@@ -148,18 +148,18 @@ fn github(table: &ConfigTable<'_>) -> Option<RecoveryProvider> {
     }
 
     if table.has("app") {
-        let app = table.parsed("app", |text| name(text, 1))?;
+        let app = table.parsed("app", |text| parse_name(text, 1))?;
         return Some(RecoveryProvider::GitHub {
             hook: "app/hook".to_owned(),
             app: Some(app),
         });
     }
 
-    let owner_path = match table.parsed("repository", |text| name(text, 2)) {
+    let owner_path = match table.parsed("repository", |text| parse_name(text, 2)) {
         Some(repository) => format!("repos/{repository}"),
         None => format!(
             "orgs/{}",
-            table.parsed("organization", |text| name(text, 1))?
+            table.parsed("organization", |text| parse_name(text, 1))?
         ),
     };
     let Some(hook) = table.count("hook", 1, i64::MAX as u64) else {
@@ -179,7 +179,7 @@ fn github(table: &ConfigTable<'_>) -> Option<RecoveryProvider> {
 }
 
 /// Checks that a GitHub name has `parts` segments. For example, `acme/shop` has two.
-fn name(text: &str, parts: usize) -> Result<String, FieldError> {
+fn parse_name(text: &str, parts: usize) -> Result<String, FieldError> {
     if text.split('/').count() == parts && text.split('/').all(is_plain_segment) {
         return Ok(text.to_owned());
     }
@@ -197,7 +197,7 @@ fn is_plain_segment(segment: &str) -> bool {
 /// Parses `api_url`.
 ///
 /// Requests contain the credential, so they must be encrypted unless they stay on this machine.
-fn api_address(text: &str) -> Result<String, FieldError> {
+fn parse_api_url(text: &str) -> Result<String, FieldError> {
     let address = super::values::absolute_url(text)?;
     let is_local = url::Url::parse(&address).is_ok_and(|url| crate::net::remote::is_loopback(&url));
     if address.starts_with("https:") || is_local {

@@ -10,9 +10,9 @@ use std::time::Duration;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-/// The longest name of a source, in bytes.
+/// The maximum length of a source's name, in bytes.
 const MAX_NAME_BYTES: usize = 63;
-/// The keys that set a source's signing secrets. A source may use only one of these keys.
+/// The settings that give a source its signing secrets. A source may use only one of them.
 const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "secret_file"];
 
 /// How long events are stored. Values are ordered by length, so `Forever` is the greatest.
@@ -93,7 +93,7 @@ impl DedupeWindow {
     /// The default for a source that recovers events from Stripe. Stripe does not know that an
     /// event was recovered, so it keeps retrying the event for three days.
     const STRIPE_RETRIES: DedupeWindow = DedupeWindow::For(Duration::from_hours(72));
-    /// The longest window. `erase_events()` keeps the key of an erased event for this long.
+    /// The maximum window. `erase_events()` keeps the dedupe key of an erased event for this long.
     const MAX: Duration = Duration::from_hours(72);
 
     /// Parses a duration or `off`.
@@ -123,7 +123,7 @@ pub struct ManagedState {
     pub version: Uuid,
     /// How many signing secrets are valid, not counting a secret captured in a handshake.
     pub secrets: usize,
-    /// When the last of the replaced secrets expires.
+    /// When the last secret that a rotation has replaced expires.
     pub previous_secret_until: Option<OffsetDateTime>,
     /// Whether a `verify_token` is stored.
     pub has_verify_token: bool,
@@ -245,7 +245,7 @@ pub(super) struct SourceReader<'a> {
     /// The folder against which a relative `secret_file` is resolved.
     pub folder: &'a Path,
     pub with_secrets: bool,
-    /// Whether to read `recover` with its token or key.
+    /// Whether to read `recover` with its token or API key.
     pub with_recovery_credential: bool,
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use std::cell::RefCell;
 use std::time::Duration;
 
-/// The highest `max_connections`. A larger number is almost certainly a typing error.
+/// The maximum value of `max_connections`. A larger number is almost certainly a typing error.
 const MAX_CONNECTIONS: u64 = 10_000;
 
 /// Collects the errors of a configuration.
@@ -241,7 +241,7 @@ impl<'a> ConfigTable<'a> {
         self.map
     }
 
-    /// Reads `max_connections`: how many connections to its database one process opens at most.
+    /// Reads `max_connections`, the maximum number of database connections of one process.
     pub fn max_connections(&self, min: u64, default: usize) -> u32 {
         self.count("max_connections", min, MAX_CONNECTIONS)
             .unwrap_or(default as u64) as u32
@@ -324,7 +324,7 @@ fn prepend_step(step: String, error: FieldError) -> FieldError {
     FieldError::new(step + &error.field, error.message)
 }
 
-/// Keys whose values are secrets, at any depth.
+/// The settings whose values are secrets, at any depth.
 const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "verify_token"];
 
 /// Reports secrets that are not strings, because YAML changes a secret that looks like a number:

@@ -17,13 +17,15 @@ use tokio_postgres::{AsyncMessage, Client, Error, SimpleQueryMessage, Socket};
 
 /// How long a dropped connection may take to send its queued requests and close cleanly.
 const LINGER: Duration = Duration::from_secs(1);
-/// How much of a server's notice is logged.
+/// How many characters of a `NOTICE` or `WARNING` from the server are logged.
 const MAX_NOTICE_CHARS: usize = 300;
-/// Returns `standby`, or whether the primary is read-only: `on` or `off`.
+/// A query that returns `standby` on a standby. On a primary, it returns `on` if the server is
+/// read-only, and otherwise `off`.
 const ACCESS: &str = "select case when pg_catalog.pg_is_in_recovery() then 'standby' \
     else pg_catalog.current_setting('transaction_read_only') end";
 
-/// The payloads of notifications. Unbounded, because the connection must never wait for its reader.
+/// The payloads of notifications. The channel is unbounded, because the connection must never wait
+/// for its reader.
 pub type Notifications = mpsc::UnboundedReceiver<String>;
 
 /// Opens a connection outside of a pool. If the URL has only one host, that host is accepted even
@@ -36,7 +38,7 @@ pub async fn connect(
     target: &DatabaseTarget,
     options: &ConnectionOptions,
 ) -> Result<Connection, ConnectError> {
-    let (connection, _) = search(target, options, Fallback::None).await?;
+    let (connection, _) = try_hosts(target, options, Fallback::None).await?;
     Ok(connection)
 }
 
@@ -50,7 +52,7 @@ pub async fn connect_allowing_read_only(
     target: &DatabaseTarget,
     options: &ConnectionOptions,
 ) -> Result<Connection, ConnectError> {
-    let (connection, _) = search(target, options, Fallback::ReadOnlyPrimary).await?;
+    let (connection, _) = try_hosts(target, options, Fallback::ReadOnlyPrimary).await?;
     Ok(connection)
 }
 
@@ -62,7 +64,7 @@ pub async fn connect_and_listen(
     target: &DatabaseTarget,
     options: &ConnectionOptions,
 ) -> Result<(Connection, Notifications), super::StoreError> {
-    let (connection, notifications) = search(target, options, Fallback::None).await?;
+    let (connection, notifications) = try_hosts(target, options, Fallback::None).await?;
     connection
         .batch_execute(&format!("listen {CHANNEL}"))
         .await?;
@@ -77,7 +79,7 @@ enum Fallback {
 }
 
 /// Tries each address of each host until a server has the target's role.
-async fn search(
+async fn try_hosts(
     target: &DatabaseTarget,
     options: &ConnectionOptions,
     fallback: Fallback,
@@ -207,7 +209,7 @@ async fn drive(
 }
 
 /// Asks whether the server is a writable primary, a read-only primary or a standby.
-pub(super) async fn access(client: &Client) -> Result<ServerAccess, Error> {
+pub(super) async fn query_access(client: &Client) -> Result<ServerAccess, Error> {
     let answers = client.simple_query(ACCESS).await?;
     Ok(parse_access(&answers))
 }

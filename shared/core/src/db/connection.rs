@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Error, Row, Statement, ToStatement};
 
-/// The shortest time between two calls of `discard plans`. Planning makes a statement slower, so on
+/// The minimum time between two calls of `discard plans`. Planning makes a statement slower, so on
 /// a busy server each replanning would otherwise trigger the next.
 const REPLAN_INTERVAL: Duration = Duration::from_secs(3);
 /// A statement that takes longer than this may have a bad plan.
@@ -324,9 +324,9 @@ impl Connection {
         self.watchdog.has_given_up()
     }
 
-    /// Whether an idle connection is worth using again. If another connection to the database was
-    /// given up, this connection is probably dead too, and reconnecting is quicker than finding
-    /// out.
+    /// Whether an idle connection is worth using again. If the watchdog has given up another
+    /// connection to the database, this connection is probably dead too, and reconnecting is
+    /// quicker than finding out.
     pub(super) fn is_reusable(&self) -> bool {
         !self.is_broken() && !self.has_large_buffers() && !self.watchdog.is_suspect()
     }

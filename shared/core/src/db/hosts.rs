@@ -12,7 +12,8 @@ use tokio_postgres::config::Host;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DatabaseServer {
     pub host: Host,
-    /// From `hostaddr`, or from resolving `host`. None for a Unix socket, and before resolving.
+    /// The IP address, from `hostaddr` or from resolving `host`. None for a Unix socket, and while
+    /// `host` is not resolved.
     pub address: Option<IpAddr>,
     pub port: u16,
 }
@@ -149,7 +150,7 @@ impl Hosts {
         self.history.lock().abandoned_at = Some(Instant::now());
     }
 
-    /// Whether a connection was abandoned after `time`.
+    /// Whether a connection was closed after `time` because it got no response.
     pub fn has_abandoned_since(&self, time: Instant) -> bool {
         self.history.lock().abandoned_at.is_some_and(|at| at > time)
     }

@@ -14,7 +14,8 @@ use tokio::sync::mpsc;
 pub enum ChangeHint {
     /// These sources have new events.
     Sources(Vec<String>),
-    /// Anything may have changed. Sent for the payload `*`, and after every new connection.
+    /// Anything may have changed. This hint is sent for the payload `*`, and after every new
+    /// connection.
     Everything,
     /// An operator requested a replay to listeners.
     Replay,

@@ -13,7 +13,7 @@ use std::time::Duration;
 #[derive(Debug, Default)]
 pub(super) struct Parameters {
     pub ssl_mode: Option<String>,
-    /// A file, or `system`.
+    /// The value of `sslrootcert`: the path of a CA file, or `system`.
     pub root_cert: Option<String>,
     pub sends_server_name: Option<bool>,
     pub password_file: Option<PathBuf>,
@@ -121,8 +121,8 @@ struct Pair<'a> {
 
 fn first_pair(text: &str) -> Option<Pair<'_>> {
     let (key, after) = text.split_once('=')?;
-    // Such a key is really the start of a URL with a wrong scheme, and may contain a password.
-    // Reject it here, because the error for an unknown key would quote it.
+    // A key with `:` or `@` is really the start of a URL with a wrong scheme, and may contain a
+    // password. Reject it here, because the error for an unknown key would quote it.
     if key.contains([':', '@']) {
         return None;
     }

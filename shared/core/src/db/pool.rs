@@ -1,7 +1,7 @@
 //! A pool of connections that follows a failover. A connection is not reused if its primary has
 //! become read-only, or if its standby has been promoted.
 
-use super::connect::access;
+use super::connect::query_access;
 use super::url::ServerRole;
 use super::{
     ConnectError, Connection, ConnectionOptions, DatabaseTarget, StoreError,
@@ -135,7 +135,7 @@ impl bb8::ManageConnection for ConnectionManager {
         }
 
         let guard = BreakOnDrop(connection);
-        let checked = timeout(CHECK_LIMIT, access(&connection.client)).await;
+        let checked = timeout(CHECK_LIMIT, query_access(&connection.client)).await;
         std::mem::forget(guard);
 
         let Ok(response) = checked else {
@@ -143,7 +143,7 @@ impl bb8::ManageConnection for ConnectionManager {
             return Err(());
         };
         let access = response.map_err(drop)?;
-        // Another host may have taken over the role.
+        // The server's role has changed, so another host may have taken over.
         if access != connection.access {
             return Err(());
         }

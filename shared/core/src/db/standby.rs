@@ -86,10 +86,10 @@ impl StandbyState {
 pub struct Standby {
     pool: Pool,
     primary: Pool,
-    /// 1 if reads use the standby. After a failure they use the primary until the next check
-    /// succeeds.
+    /// A gauge that is 1 while reads use the standby. After a failure they use the primary until
+    /// the next check succeeds.
     in_use: Gauge,
-    /// Wakes the check after a failure.
+    /// Wakes the background check after a read has failed to get a connection.
     failed: Arc<Notify>,
 }
 
@@ -147,7 +147,7 @@ impl Standby {
             return None;
         }
 
-        let connection = timeout(CHOICE_LIMIT, self.caught_up())
+        let connection = timeout(CHOICE_LIMIT, self.caught_up_connection())
             .await
             .unwrap_or_else(|elapsed| Err(elapsed.into()));
         if let Err(error) = &connection {
@@ -161,7 +161,11 @@ impl Standby {
     async fn watch(&self, readiness: &Readiness, shutdown: &CancellationToken) {
         let mut last_problem = None;
         loop {
-            let problem = self.caught_up().await.err().map(|error| error.to_string());
+            let problem = self
+                .caught_up_connection()
+                .await
+                .err()
+                .map(|error| error.to_string());
             self.in_use.set(problem.is_none().into());
 
             match &problem {
@@ -194,7 +198,7 @@ impl Standby {
     }
 
     /// Takes a connection, and waits until its server has replayed what the primary has written.
-    async fn caught_up(&self) -> Result<PooledConnection, StoreError> {
+    async fn caught_up_connection(&self) -> Result<PooledConnection, StoreError> {
         let primary: PrimaryState = self.primary.get().await?.one(query!(WRITTEN)).await?;
         let connection = self.pool.get().await?;
         let deadline = Instant::now() + MAX_LAG;

@@ -46,10 +46,11 @@ pub fn config(
 /// then needs no restart, which would lose the webhooks that ingest holds in memory.
 #[derive(Debug)]
 struct ReloadingVerifier {
-    /// None for the system's trust store.
+    /// The CA file, or None for the system's trust store.
     file: Option<PathBuf>,
     checks: CertificateChecks,
-    /// Stays in use while the file cannot be read, as in the middle of an edit.
+    /// The verifier from the last successful read. It stays in use while the file cannot be read,
+    /// as in the middle of an edit.
     last_loaded: Mutex<LenientVerifier>,
 }
 

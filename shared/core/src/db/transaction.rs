@@ -25,8 +25,8 @@ impl<'a> Transaction<'a> {
     /// # Errors
     /// If the connection is lost.
     pub async fn begin(connection: &'a Connection) -> Result<Self, Error> {
-        // Created before BEGIN: if this future is dropped while it waits, the server may have begun
-        // the transaction.
+        // Create the guard before sending BEGIN, because the server may have begun the transaction
+        // even if this future is dropped while it waits.
         let transaction = Self {
             connection,
             open: true,

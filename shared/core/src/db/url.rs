@@ -46,7 +46,8 @@ pub struct DatabaseTarget {
 pub(super) enum ServerRole {
     /// A server that accepts writes.
     Primary,
-    /// A server that should accept writes, but may be read-only. Used if the URL has a single host.
+    /// A server that should accept writes, but may be read-only. A URL with a single host gets this
+    /// role.
     PreferPrimary,
     /// A read-only server.
     Standby,
@@ -125,7 +126,7 @@ impl DatabaseTarget {
     /// Parses `database_url`.
     ///
     /// # Errors
-    /// As [`Self::parse`], with the name of the key.
+    /// As [`Self::parse`], with the name of the setting.
     pub fn primary(config: &Config) -> Result<Self, FieldError> {
         Ok(Self::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?)
     }
@@ -133,7 +134,7 @@ impl DatabaseTarget {
     /// The database for LISTEN. None if `listen_database_url` is `off`.
     ///
     /// # Errors
-    /// As [`Self::parse`], with the name of the key.
+    /// As [`Self::parse`], with the name of the setting.
     pub fn for_listening(config: &Config) -> Result<Option<Self>, FieldError> {
         match &config.listen {
             ListenSetting::Same => Self::primary(config).map(Some),
@@ -149,7 +150,7 @@ impl DatabaseTarget {
     /// Parses `read_database_url`, if it is set. Connects only to a server that is read-only.
     ///
     /// # Errors
-    /// As [`Self::parse`], with the name of the key.
+    /// As [`Self::parse`], with the name of the setting.
     pub fn standby(config: &Config) -> Result<Option<Self>, FieldError> {
         let Some(text) = &config.read_database_url else {
             return Ok(None);

@@ -25,8 +25,8 @@ use tokio_postgres::SimpleQueryMessage;
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 /// The time beyond `statement_timeout` in which the server's own error must arrive.
 const MARGIN: Duration = Duration::from_secs(1);
-/// Statements without a time limit are given up only if the server ignores this many probes in a
-/// row.
+/// If a statement has no time limit, its connection is given up only after the server has ignored
+/// this many probes in a row.
 const MAX_IGNORED_PROBES: u32 = 3;
 /// The pause before each probe for a statement without a time limit.
 const SLOW_PROBE_EVERY: Duration = Duration::from_secs(20);
@@ -90,7 +90,7 @@ pub(super) struct Watchdog {
     opened_at: Instant,
     /// How long a response may take from a server that responds to probes. None means no limit.
     limit: Option<Duration>,
-    /// Added to `limit` for the statements that follow.
+    /// Extra time that is added to `limit` (see `Connection::allow_extra`).
     pub extra: Mutex<Duration>,
     has_given_up: AtomicBool,
     /// The task that owns the socket. It ends soon after `_in_use` is dropped.

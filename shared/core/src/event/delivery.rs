@@ -56,7 +56,8 @@ text_enum! {
         Delivered = "delivered",
         /// No attempt follows unless an operator retries it.
         Failed = "failed",
-        /// Cancelled by an operator, by the subscription's script, or by deleting the subscription.
+        /// Cancelled by an operator, the subscription's script, `debounce` or an erasure, or by
+        /// deleting the subscription.
         Cancelled = "cancelled",
     }
 }

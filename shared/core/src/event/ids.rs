@@ -4,7 +4,7 @@
 use time::OffsetDateTime;
 use ulid::Ulid;
 
-/// The longest `X-Request-Id` that is accepted from a client. The limit keeps log lines short.
+/// The maximum length of a client's `X-Request-Id`. The limit keeps log lines short.
 const MAX_REQUEST_ID_BYTES: usize = 128;
 
 /// Generates the id of an event, `evt_…`. It is the same for every attempt and replay, so receivers

@@ -24,7 +24,7 @@ pub const SAMPLE_HEADER: &str = "x-hooks-sample";
 pub struct Event {
     /// The name of its source.
     pub source: String,
-    /// The position in the source, from 1 on, in the order of commits.
+    /// The event's number within its source. Numbers start at 1, and rise in the order of commits.
     pub sequence: i64,
     /// When ingest received it. This selects its daily partition.
     pub received_at: OffsetDateTime,

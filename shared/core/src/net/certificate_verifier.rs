@@ -17,11 +17,11 @@ use x509_cert::{Certificate, TbsCertificate};
 /// [`TrustedCertificates::listed`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CertificateChecks {
-    /// The dates.
+    /// Only the dates between which the certificate is valid.
     Dates,
     /// The dates and the server's name.
     DatesAndName,
-    /// The dates and the server's name, unless the certificate is listed.
+    /// Like [`Self::DatesAndName`], but a listed certificate is accepted without either check.
     UnlessListed,
 }
 
@@ -30,7 +30,7 @@ pub enum CertificateChecks {
 pub struct TrustedCertificates {
     /// The CAs whose signature makes a certificate acceptable.
     pub authorities: RootCertStore,
-    /// A server that presents one of these, byte for byte, needs no chain.
+    /// Certificates that need no CA's signature, if the server presents one of them byte for byte.
     pub listed: Vec<CertificateDer<'static>>,
     /// What else to check in a signed or listed certificate.
     pub checks: CertificateChecks,

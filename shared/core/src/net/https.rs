@@ -2,7 +2,7 @@
 
 use reqwest::{Certificate, ClientBuilder};
 
-/// The variables that name authorities to trust instead of the system's.
+/// The environment variables that replace the system's certificate authorities.
 const VARIABLES: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
 /// Whether `SSL_CERT_FILE` or `SSL_CERT_DIR` names the authorities to trust.
@@ -15,11 +15,11 @@ pub fn has_own_authorities() -> bool {
 ///
 /// [`client_builder`] does this itself.
 pub fn install_tls_provider() {
-    // This fails only if one is already installed.
+    // This fails only if a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-/// Starts a client that honours `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+/// Starts to build a client that honours `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 ///
 /// reqwest reads them only on Linux. Elsewhere, it lets the system check certificates.
 pub fn client_builder() -> ClientBuilder {

@@ -1,4 +1,5 @@
-//! Names the target of a redirect in messages. Each function takes the value of `Location`.
+//! Describes the target of a redirect for messages, without its secrets. Each function takes the
+//! value of `Location`.
 
 use super::untrusted_url;
 

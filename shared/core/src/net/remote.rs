@@ -26,9 +26,10 @@ pub fn is_loopback(url: &url::Url) -> bool {
     }
 }
 
-/// The nearest address that is not a trusted proxy. `forwarded` are the values of
-/// `X-Forwarded-For`, in order. Each hop appends the address that sent it the request. The values
-/// are therefore read from the end, as long as the hop that wrote them is trusted.
+/// Finds a request's sender, which is the nearest address that is not a trusted proxy. `forwarded`
+/// are the values of `X-Forwarded-For`, in order. Each hop appends the address that sent it the
+/// request. The values are therefore read from the end, as long as the hop that wrote them is
+/// trusted.
 pub fn sender<'a>(
     peer: Option<IpAddr>,
     forwarded: impl DoubleEndedIterator<Item = &'a [u8]>,
@@ -42,7 +43,7 @@ pub fn sender<'a>(
                 return Some(sender);
             }
 
-            match address(hop.trim()) {
+            match parse_address(hop.trim()) {
                 Some(previous_hop) => sender = previous_hop,
                 None => return Some(sender),
             }
@@ -62,7 +63,7 @@ pub fn accountable(sender: Option<IpAddr>, trusted: &[IpNet]) -> Option<IpAddr> 
 }
 
 /// Parses `10.1.2.3`, `10.1.2.3:80`, `::1` or `[::1]:80`.
-fn address(text: &str) -> Option<IpAddr> {
+fn parse_address(text: &str) -> Option<IpAddr> {
     let address = match text.parse::<IpAddr>() {
         Ok(address) => address,
         Err(_) => text.parse::<std::net::SocketAddr>().ok()?.ip(),

@@ -3,15 +3,15 @@
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// Returns the header value that says how long to wait, in seconds or as a date. `header` looks up
-/// a header by its name in lower case.
+/// Chooses the header that says how long to wait, and returns its value for [`parse`]. `header`
+/// looks up a header by its name in lower case.
 ///
 /// Discord can send `Retry-After` in milliseconds, but its `X-RateLimit-Reset-After` is always in
 /// seconds.
 pub fn value<'a>(status: u16, header: impl Fn(&str) -> Option<&'a str>) -> Option<&'a str> {
     if status == 429
         && let Some(reset_after) = header("x-ratelimit-reset-after")
-        && seconds(reset_after).is_some()
+        && parse_seconds(reset_after).is_some()
     {
         return Some(reset_after);
     }
@@ -22,7 +22,7 @@ pub fn value<'a>(status: u16, header: impl Fn(&str) -> Option<&'a str>) -> Optio
 /// formats. The caller must limit the result.
 pub fn parse(value: &str, now: OffsetDateTime) -> Option<Duration> {
     let value = value.trim();
-    if let Some(wait) = seconds(value) {
+    if let Some(wait) = parse_seconds(value) {
         return Some(wait);
     }
 
@@ -31,7 +31,7 @@ pub fn parse(value: &str, now: OffsetDateTime) -> Option<Duration> {
 }
 
 /// Parses seconds, with or without decimals.
-fn seconds(value: &str) -> Option<Duration> {
+fn parse_seconds(value: &str) -> Option<Duration> {
     let value = value.trim();
     let is_decimal = value
         .bytes()

@@ -35,8 +35,8 @@ struct BadCertificate(String);
 )]
 struct Untrusted;
 
-/// Whether an error of [`explain`] is solved by trusting another authority. How to do that depends
-/// on the program, so the error does not say it.
+/// Whether trusting another certificate authority would fix an error from [`explain`]. How to do
+/// that depends on the program, so the error does not say it.
 pub fn is_untrusted(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|inner| inner.is::<Untrusted>())
 }
@@ -225,7 +225,7 @@ fn describe_certificate_error(cause: &CertificateError, host: &str) -> String {
                          authority is another one with the same name, or an RSA key has fewer \
                          than 2048 bits"
             .to_owned(),
-        // rustls has no variants for the next two.
+        // rustls has no variants for the next two errors.
         other if format!("{other:?}").contains("UnsupportedCertVersion") => {
             format!("has X.509 version 1, so its chain and name cannot be verified; {reissue}")
         }

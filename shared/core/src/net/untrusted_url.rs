@@ -2,7 +2,8 @@
 
 use url::{ParseError, Url};
 
-/// The longest URL that is parsed. nginx and Apache reject longer request lines by default.
+/// The maximum length of a URL that is parsed. nginx and Apache reject longer request lines by
+/// default.
 pub const MAX_BYTES: usize = 8 << 10;
 
 /// Parses an absolute URL, unless it is longer than [`MAX_BYTES`].
@@ -11,7 +12,7 @@ pub const MAX_BYTES: usize = 8 << 10;
 /// the whole process.
 ///
 /// # Errors
-/// Those of [`Url::parse`], and [`ParseError::Overflow`] for a text that is too long.
+/// The errors of [`Url::parse`], and [`ParseError::Overflow`] for a text that is too long.
 pub fn parse(text: &str) -> Result<Url, ParseError> {
     if text.len() > MAX_BYTES {
         return Err(ParseError::Overflow);

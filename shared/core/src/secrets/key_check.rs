@@ -1,4 +1,5 @@
-//! Checks that a new process has the right keys to decrypt the stored secrets that it needs.
+//! Checks that a new process has the right encryption keys to decrypt the stored secrets that it
+//! needs.
 //!
 //! Without this check, a process with a wrong key would report that it is ready, and a rolling
 //! update would replace all healthy processes. The check passes as soon as one secret decrypts, so
@@ -155,7 +156,8 @@ struct SourceSecrets {
     source: String,
     /// The secret that the provider sent in a handshake.
     captured: Option<Vec<u8>>,
-    /// None for a source of `hooks.yaml`, whose other secrets are in that file.
+    /// The verifier of a managed source. None for a source in `hooks.yaml`, whose other secrets are
+    /// in that file.
     verifier: Option<String>,
     recover: Option<Value>,
     signing: Vec<Vec<u8>>,
@@ -200,8 +202,8 @@ pub struct KeyCheck {
 }
 
 impl KeyCheck {
-    /// Repeats the check in the background until it passes. Until then, the readiness condition
-    /// [`SECRET_KEYS`] fails. `runtime` must have been started with that condition.
+    /// Repeats the check in the background until it passes. The readiness condition [`SECRET_KEYS`]
+    /// fails in the meantime. `runtime` must have been started with that condition.
     ///
     /// # Errors
     /// As [`accepts_new_key`].

@@ -30,9 +30,10 @@ const LAYOUT: u8 = 1;
 /// The sizes of a key and of a nonce in AES-256-GCM.
 const KEY_BYTES: usize = 32;
 const NONCE_BYTES: usize = 12;
-/// The longest id of a key. It is short because every encrypted value contains its key's id.
+/// The maximum length of a key's id. It is short because every encrypted value contains its key's
+/// id.
 const MAX_ID_BYTES: usize = 32;
-/// The shortest random text that serves as a key: 128 bits in hexadecimal.
+/// The minimum length of random text that serves as a key: 128 bits in hexadecimal.
 const MIN_TEXT_BYTES: usize = 32;
 /// Text with fewer different characters is a placeholder, such as `xxxx…`.
 const MIN_DIFFERENT_BYTES: usize = 8;
@@ -75,7 +76,7 @@ impl EncryptionKey {
 
     /// Derives a key and its id from random text, such as a hosting platform generates.
     ///
-    /// Changing this makes stored values unreadable.
+    /// Changing this derivation makes stored values unreadable.
     fn derive(text: &str, position: usize) -> Result<Self, FieldError> {
         // Otherwise a comment in the file of keys would become a key that can be guessed.
         if text.contains(char::is_whitespace) {
@@ -264,7 +265,7 @@ impl Keyring {
     /// Decrypts a value.
     ///
     /// # Errors
-    /// If the value is malformed, its key is not in the ring, or it was sealed for another
+    /// If the value is malformed, its key is not in the keyring, or it was sealed for another
     /// location.
     pub fn open(&self, sealed: &[u8], location: SecretLocation<'_>) -> Result<Secret, OpenError> {
         let (id, rest) = split(sealed).ok_or(OpenError::Malformed)?;
@@ -289,7 +290,8 @@ impl Keyring {
             .map_err(|_| OpenError::Malformed)
     }
 
-    /// Whether the value with this digest contains `secret`. False if its key is not in the ring.
+    /// Whether the value with this digest contains `secret`. False if its key is not in the
+    /// keyring.
     ///
     /// This encrypts `secret` with the value's nonce and compares the hashes. Reusing a nonce is
     /// safe only because the ciphertext never leaves this function.

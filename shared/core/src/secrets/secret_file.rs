@@ -5,8 +5,8 @@ use std::io::{self, Read};
 use std::path::Path;
 use zeroize::Zeroizing;
 
-/// The largest file that is read, so that a path such as `/dev/zero` cannot fill the memory. Any
-/// key or list of keys is far smaller.
+/// The maximum size of a file, so that a path such as `/dev/zero` cannot fill the memory. Any key
+/// or list of keys is far smaller.
 const MAX_BYTES: u64 = 1 << 20;
 
 /// Reads a secret. A byte order mark and one line break at the end, which editors add, are not part

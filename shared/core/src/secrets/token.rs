@@ -32,10 +32,10 @@ pub fn is_reserved_scope(scope: &str) -> bool {
     .contains(&scope)
 }
 
-/// The longest validity of a token that expires.
+/// The maximum lifetime of a token that expires.
 pub const MAX_LIFETIME: Duration = Duration::from_hours(365 * 24);
 
-/// The longest text that is looked up as a token. Real tokens have 46 bytes.
+/// The maximum length of a text that is looked up as a token. Real tokens have 46 bytes.
 const MAX_TOKEN_BYTES: usize = 512;
 
 /// Generates a token.

@@ -16,7 +16,8 @@ use uuid::Uuid;
 pub const EVENT_STREAM: &str = "text/event-stream";
 /// A quarter of a port's connections is for requests other than streams.
 const OTHER_REQUEST_RATIO: usize = 4;
-/// The most non-stream requests, because each can hold 256 KiB that no memory quota counts.
+/// The maximum number of non-stream requests. There is a maximum because each can hold 256 KiB that
+/// no memory quota counts.
 const MAX_OTHER_REQUESTS: usize = 512;
 /// How long a non-stream request waits for room. Most requests end within milliseconds, so this
 /// absorbs a burst from many clients. Waiting requests cannot fill the port, because the server may
@@ -46,8 +47,8 @@ pub(super) struct RequestQuotas {
 }
 
 impl RequestQuotas {
-    /// Divides `crowding_threshold` connections between streams and other requests. The port's
-    /// remaining connections stay free for new clients.
+    /// Divides `crowding_threshold` of the port's `max_connections` between streams and other
+    /// requests. The port's remaining connections stay free for new clients.
     pub(super) fn new(max_connections: usize, crowding_threshold: usize) -> Self {
         let others = (max_connections / OTHER_REQUEST_RATIO).min(MAX_OTHER_REQUESTS);
         Self {

@@ -47,7 +47,7 @@ struct UnverifiedBody {
 pub struct Reservation {
     budget: MemoryBudget,
     id: u64,
-    /// Bytes that can no longer be displaced; 0 until [`Reservation::protect`].
+    /// The bytes that can no longer be displaced. This is 0 before [`Reservation::protect`].
     protected_bytes: u64,
 }
 

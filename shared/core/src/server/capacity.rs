@@ -15,7 +15,7 @@ const MIN_CONNECTIONS: usize = 64;
 /// actix panics if it has more threads.
 const MAX_WORKERS: usize = 512;
 
-/// The threads of a port, and the most connections that they serve together.
+/// The threads of a port, and the maximum number of connections that they serve together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
     pub workers: usize,

@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 /// How long an idle connection stays open. This must be longer than a proxy's idle timeout, or the
 /// proxy could send a request just as we close. nginx waits 60 s, Traefik 90 s and Caddy 120 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(130);
-/// How long a head may take from its first byte.
+/// How long a request head may take to arrive, from its first byte.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The memory of a connection that has sent nothing: actix's two buffers of 8 KiB, and the task.
 const BASE_BYTES: usize = 24 << 10;
@@ -43,8 +43,8 @@ const BODY_STEP_BYTES: usize = 16 << 10;
 const BYTES_PER_CHUNK: usize = 64;
 /// How many chunks actix can have queued. The shortest chunk has six bytes.
 const MAX_CHUNKS_PER_STEP: usize = 2 * BODY_STEP_BYTES / 6;
-/// The most that the kernel queues for an unauthenticated client that does not read:
-/// [`UNSENT_BYTES`] and one segment.
+/// The maximum number of bytes that the kernel queues for an unauthenticated client that does not
+/// read: [`UNSENT_BYTES`] and one segment.
 const SEND_QUEUE_BYTES: usize = 80 << 10;
 #[cfg(target_os = "linux")]
 const UNSENT_BYTES: u32 = 16 << 10;
@@ -119,14 +119,15 @@ struct ConnectionState {
     body_credit: usize,
     /// Whether the handler has read the body to its end.
     was_body_read: bool,
-    /// The most memory that any request and any response on this connection have needed. The peaks
-    /// count because actix keeps its buffers.
+    /// The peak memory of this connection's requests, and that of its responses. The peaks count
+    /// because actix keeps its buffers.
     peak_read_bytes: usize,
     peak_write_bytes: usize,
     /// The bytes that were written while the client was unauthenticated.
     untrusted_bytes_written: usize,
     budget: MemoryBudget,
-    /// None while the request is trusted, so that the connection cannot be displaced.
+    /// The connection's entry in `budget`. None while the request is trusted, so that the
+    /// connection cannot be displaced.
     budget_entry: Option<BudgetEntry>,
     /// The request's share of its client's quota (`admission.rs`), held until the response is sent.
     slot: Option<QuotaShare>,

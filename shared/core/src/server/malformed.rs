@@ -11,7 +11,7 @@ use log::Level;
 /// How much of a `User-Agent` is logged.
 const MAX_AGENT_CHARACTERS: usize = 100;
 
-/// What is wrong with a head.
+/// What is wrong with a request head.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeadError {
     /// The head has too many headers, or too many bytes.
@@ -35,12 +35,14 @@ impl HeadError {
         if request.parse(head).is_err() {
             return Self::Other;
         }
-        if values(&request, "content-type").count() < 2 {
+        if header_values(&request, "content-type").count() < 2 {
             return Self::Other;
         }
 
         // Log this case, because a genuine sender can make this mistake and lose all its webhooks.
-        let agent = values(&request, "user-agent").next().unwrap_or_default();
+        let agent = header_values(&request, "user-agent")
+            .next()
+            .unwrap_or_default();
         let user_agent = printable(&String::from_utf8_lossy(agent), MAX_AGENT_CHARACTERS);
         static LINES: LogLimit = LogLimit::new("requests with two content types", Level::Warn);
         log::log!(LINES.level(), user_agent;
@@ -71,7 +73,10 @@ impl HeadError {
     }
 }
 
-fn values<'a>(request: &'a httparse::Request, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+fn header_values<'a>(
+    request: &'a httparse::Request,
+    name: &'a str,
+) -> impl Iterator<Item = &'a [u8]> {
     let headers = request.headers.iter();
     headers
         .filter(move |header| header.name.eq_ignore_ascii_case(name))

@@ -92,7 +92,7 @@ pub struct ServerOptions {
     pub unauthenticated_bytes: u64,
     /// A connection from one of these proxies is charged to the sender in `X-Forwarded-For`.
     pub trusted_proxies: Vec<IpNet>,
-    /// The most connections, if the limit of file descriptors allows that many.
+    /// The maximum number of connections, if the limit of file descriptors allows that many.
     pub max_connections: usize,
     /// How long open requests may take after [`Server::stop`], in seconds.
     pub drain_seconds: u64,
@@ -107,12 +107,12 @@ pub struct ServerOptions {
     /// A function that is called for each request whose head the server rejects.
     #[debug(skip)]
     pub on_malformed: Option<OnMalformed>,
-    /// Where the port counts its connections.
+    /// The metrics in which the port counts its connections.
     pub metrics: ServerMetrics,
 }
 
 impl ServerOptions {
-    /// The options for a port that only probes and scrapers use.
+    /// The options for a port that only health checks and metrics scrapers use.
     pub fn internal() -> Self {
         Self {
             workers: 1,
@@ -227,7 +227,7 @@ impl Server {
                 let on_connect = port.options.on_connect.clone();
                 let quotas = quotas.clone();
                 let http = HttpService::build()
-                    // `Connection::watch` has the time limits.
+                    // `Connection::watch` enforces the time limits.
                     .keep_alive(KeepAlive::Os)
                     .client_request_timeout(Duration::ZERO)
                     .client_disconnect_timeout(LINGER)

@@ -16,12 +16,12 @@ use uuid::Uuid;
 const MEMORY_RESERVE_RATIO: usize = 4;
 /// A request quota's reserve is an eighth of its limit.
 const REQUEST_RESERVE_RATIO: usize = 8;
-/// The largest reserve of a request quota, so that many clients that share one token can nearly
+/// The maximum reserve of a request quota, so that many clients that share one token can nearly
 /// fill a large process.
 const MAX_REQUEST_RESERVE: usize = 64;
 /// A client is blocked when its queue has not moved for this long. Shorter waits are normal.
 const BLOCKED_AFTER: Duration = Duration::from_secs(1);
-/// The shortest time between two warnings of one quota.
+/// The minimum time between two warnings of one quota.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A limit that clients share. Cheap to clone.
@@ -44,7 +44,7 @@ struct QuotaState {
 struct QuotaUsage {
     total: usize,
     by_client: HashMap<Uuid, usize>,
-    /// A queue exists while its client waits.
+    /// The queue of each client that is waiting.
     queues: HashMap<Uuid, Weak<Queue>>,
     warned_at: Option<Instant>,
 }

@@ -4,11 +4,11 @@
 //! The tap accepts all framing that actix accepts. After invalid framing it takes no more bytes, so
 //! actix responds with 400 or the request times out.
 
-/// The longest head to capture. It is above actix's own limit of 128 KiB.
+/// The maximum size of a head that is copied. It is above actix's own limit of 128 KiB.
 const MAX_HEAD_BYTES: usize = 160 * 1024;
 /// Room for an ordinary head, so that it is not copied as it grows.
 const TYPICAL_HEAD_BYTES: usize = 1024;
-/// The most headers that a request can have. actix rejects more with 431.
+/// The maximum number of headers in a request. actix rejects more with 431.
 pub const MAX_HEADERS: usize = 96;
 
 #[derive(Debug)]
@@ -47,11 +47,11 @@ enum ChunkPosition {
 pub(super) struct HeadTap {
     state: TapState,
     head: Option<Vec<u8>>,
-    /// The bytes of the head so far.
+    /// How many bytes of the head have arrived.
     pub(super) head_bytes: usize,
     /// Whether the head announces a chunked body.
     pub(super) is_chunked: bool,
-    /// The chunks of the body so far.
+    /// How many chunks of the body have arrived.
     pub(super) chunks: usize,
 }
 

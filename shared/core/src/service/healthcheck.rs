@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The time limit for connecting, and for each read and write.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// Larger than any response of `/readyz`.
+/// How much of a response is read. No response of `/readyz` is as long.
 const MAX_RESPONSE_BYTES: u64 = 64 << 10;
 
 /// What to check.

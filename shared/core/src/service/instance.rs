@@ -69,7 +69,7 @@ impl Instance {
         }
     }
 
-    /// Reports a new configuration.
+    /// Makes the heartbeat report a new configuration.
     pub fn reconfigured(&self, config: &impl ServiceConfig) {
         self.applied.send_modify(|applied| {
             applied.config_hash = config.hash.clone();
@@ -95,7 +95,8 @@ impl Instance {
         });
     }
 
-    /// Updates the row regularly and after every report. Removes it at shutdown.
+    /// Starts the *heartbeat*, a task that updates the row regularly and after every reported
+    /// change, and removes it at shutdown.
     pub fn keep_alive(
         self,
         pool: Pool,

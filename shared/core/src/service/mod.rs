@@ -251,7 +251,7 @@ async fn serve_until_stopped<R: RunningService>(
         admin: args.admin_listen.clone(),
     };
     let mut running = start(config, &addresses).await?;
-    announce(&running);
+    log_addresses(&running);
 
     loop {
         let essential = running.runtime().essential.clone();
@@ -293,7 +293,7 @@ async fn serve_until_stopped<R: RunningService>(
                 };
                 running.stop().await;
                 running = start(config, &bound_addresses).await?;
-                announce(&running);
+                log_addresses(&running);
             }
             Err(reason) => log::error!("the changed configuration is not used: {reason}"),
         }
@@ -341,7 +341,7 @@ pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
 }
 
 /// Logs the addresses of the service. Scripts read this line.
-fn announce(running: &impl RunningService) {
+fn log_addresses(running: &impl RunningService) {
     let ServiceRuntime {
         address,
         admin_address,

@@ -57,7 +57,7 @@ pub struct ServiceRuntime {
     pub shutdown: CancellationToken,
     /// The tasks for which [`Self::stop`] waits.
     pub tasks: Vec<JoinHandle<()>>,
-    /// The tasks whose end stops the service.
+    /// The tasks without which the service can't work. It stops if one of them ends.
     pub essential: EssentialTasks,
     shutdown_on_drop: DropGuard,
     admin: Server,

@@ -1,4 +1,4 @@
-//! What the runtime needs to know of a service's own settings.
+//! What the service runtime needs to know about a service's own settings.
 
 use crate::config::{Config, ReadConfig, Retention};
 use std::ops::Deref;
@@ -8,7 +8,7 @@ pub type RetentionSettings = Vec<(&'static str, Retention)>;
 
 /// The configuration of one service. It dereferences to the keys that all services read.
 pub trait ServiceConfig: ReadConfig + Deref<Target = Config> {
-    /// How many connections to its database one process opens at most.
+    /// The maximum number of database connections of one process.
     fn max_connections(&self) -> u32;
 
     /// The retention settings that the service records in the database, so that maintenance can

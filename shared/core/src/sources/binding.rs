@@ -15,14 +15,14 @@ use sha2::{Digest as _, Sha256};
 pub enum SecretField {
     /// A signing secret.
     Secret,
-    /// The token of the provider's handshake.
+    /// The token that the provider must present in its handshake.
     VerifyToken,
     /// The credential for the provider's API.
     RecoverKey,
 }
 
 impl SecretField {
-    /// The key in `hooks.yaml` and in the API.
+    /// The setting's name in `hooks.yaml` and in the API.
     pub fn key(self) -> &'static str {
         match self {
             Self::Secret => "secret",
@@ -69,7 +69,7 @@ impl SecretBinding {
         }
     }
 
-    /// Encrypts a secret with the first key.
+    /// Encrypts a secret with the keyring's first key.
     pub fn seal(&self, keys: &Keyring, field: SecretField, secret: &Secret) -> Vec<u8> {
         let location = SecretLocation {
             row: &self.source,
@@ -81,7 +81,8 @@ impl SecretBinding {
     /// Decrypts a secret.
     ///
     /// # Errors
-    /// If its key is missing, or it was encrypted for another source, field, verifier or `recover`.
+    /// If its encryption key is missing, or it was encrypted for another source, field, verifier or
+    /// `recover`.
     pub fn open(
         &self,
         keys: &Keyring,

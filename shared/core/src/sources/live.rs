@@ -20,8 +20,8 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::Row;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Scripts make many changes in a row and wait for each, so the first polls after a change come
-/// sooner.
+/// Users' scripts make many changes in a row and wait for each, so the first polls after a change
+/// come sooner.
 const QUICK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const QUICK_POLLS: u32 = 20;
 
@@ -81,8 +81,8 @@ impl LiveSources {
         self.loader.load(connection).await
     }
 
-    /// Applies a changed file, whose top-level defaults also apply to managed sources. Needs no
-    /// database.
+    /// Applies a changed `hooks.yaml`, whose top-level defaults also apply to managed sources.
+    /// Needs no database.
     pub fn reconfigure(&self, config: &Config) -> Arc<SourcesSnapshot> {
         let mut state = self.loader.state.lock();
         state.file = SourcesSnapshot::of_file(config);
@@ -150,7 +150,7 @@ impl SourcesSnapshot {
 #[derive(Debug)]
 struct Loader {
     reads_secrets: bool,
-    /// Held during a load, so that an older result never replaces a newer one.
+    /// A lock that is held during a load, so that an older result never replaces a newer one.
     loading: tokio::sync::Mutex<()>,
     state: Mutex<LoaderState>,
     published: watch::Sender<Arc<SourcesSnapshot>>,
@@ -229,13 +229,13 @@ impl Loader {
         let mut state = self.state.lock();
         state.last_poll = Some(poll);
         state.replace(&versions, &rows, revision.now);
-        state.rebuild(SourceRecord::has_expired);
+        state.rebuild(SourceRecord::has_expired_secret);
         Ok(self.publish(&state))
     }
 
     fn expire_secrets(&self) {
         let mut state = self.state.lock();
-        if state.rebuild(SourceRecord::has_expired) {
+        if state.rebuild(SourceRecord::has_expired_secret) {
             self.publish(&state);
         }
     }
@@ -254,7 +254,7 @@ impl Loader {
 }
 
 impl LoaderState {
-    /// The names of the sources that are new, or have another version than their record.
+    /// The names of the sources that are new, or whose version has changed since they were loaded.
     fn changed_names<'a>(&self, versions: &'a [SourceVersion]) -> Vec<&'a str> {
         let loaded_version = |name: &str| self.records.get(name).map(|record| record.version);
         versions

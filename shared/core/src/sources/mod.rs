@@ -1,5 +1,5 @@
-//! The sources that a service serves: those of `hooks.yaml` and the managed ones in the database
-//! (ADR 24).
+//! The sources that a service serves: the sources in `hooks.yaml`, and the managed sources in the
+//! database (ADR 24).
 //!
 //! A [`SourcesSnapshot`] has both kinds and never changes. [`LiveSources`] replaces it when the
 //! file or a row changes, or a secret expires.
@@ -20,5 +20,5 @@ pub use snapshot::{SourceEntry, SourcesSnapshot};
 /// How many secrets of a source can be valid at once. There is a limit because a wrong signature is
 /// compared with every secret.
 pub const MAX_SECRETS: usize = 10;
-/// The limit of one secret, in bytes. A certificate in PEM format fits.
+/// The maximum size of a secret, in bytes. A certificate in PEM format fits.
 pub const MAX_SECRET_BYTES: usize = 8 * 1024;

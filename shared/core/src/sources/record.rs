@@ -1,5 +1,6 @@
-//! Turns the database row of one managed source into a [`SourceEntry`]. An invalid row affects only
-//! its own source.
+//! Turns the database row of one managed source into its [`SourceEntry`] in the snapshot of all
+//! sources. The row is decoded into a [`SourceDefinition`], from which the entry is built, and a
+//! [`SourceRecord`] keeps the two together. An invalid row affects only its own source.
 
 use super::store::SourceDefinition;
 use super::{SecretBinding, SecretField, SourceEntry, fingerprint};
@@ -13,7 +14,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 use uuid::Uuid;
 
-/// What an entry depends on besides its row.
+/// What is needed to build an entry, besides the source's definition.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct EntryInputs<'a> {
     pub config: &'a Config,
@@ -22,16 +23,16 @@ pub(super) struct EntryInputs<'a> {
     pub now: OffsetDateTime,
 }
 
-/// A loaded managed source. It keeps its row, so that the entry can be rebuilt without a query when
-/// hooks.yaml changes or a secret expires.
+/// A loaded managed source. It keeps its definition, so that its entry can be rebuilt without a
+/// query when hooks.yaml changes or a secret expires.
 #[derive(Debug)]
 pub(super) struct SourceRecord {
     pub version: Uuid,
     pub entry: SourceEntry,
-    /// None if the row cannot be decoded.
+    /// The decoded row. None if the row cannot be decoded.
     definition: Option<SourceDefinition>,
-    /// When the next secret expires.
-    expires_at: Option<OffsetDateTime>,
+    /// The earliest time at which one of the entry's signing secrets expires.
+    next_secret_expiry: Option<OffsetDateTime>,
 }
 
 impl SourceRecord {
@@ -45,15 +46,15 @@ impl SourceRecord {
             version,
             entry: SourceEntry::Invalid { version, reason },
             definition,
-            expires_at: None,
+            next_secret_expiry: None,
         };
         record.rebuild(inputs);
         record
     }
 
     /// Whether one of the entry's secrets has expired since it was built.
-    pub fn has_expired(&self, now: OffsetDateTime) -> bool {
-        self.expires_at.is_some_and(|at| at <= now)
+    pub fn has_expired_secret(&self, now: OffsetDateTime) -> bool {
+        self.next_secret_expiry.is_some_and(|at| at <= now)
     }
 
     pub fn rebuild(&mut self, inputs: EntryInputs<'_>) {
@@ -61,8 +62,8 @@ impl SourceRecord {
             return;
         };
 
-        self.expires_at = definition.expiries(inputs.now).min();
-        self.entry = match definition.read(inputs) {
+        self.next_secret_expiry = definition.expiries(inputs.now).min();
+        self.entry = match definition.to_source(inputs) {
             result if definition.is_deleted => SourceEntry::Deleted(result.ok().map(Arc::new)),
             Ok(source) => SourceEntry::Defined(Arc::new(source)),
             Err(errors) => {
@@ -77,7 +78,7 @@ impl SourceRecord {
 }
 
 impl SourceDefinition {
-    /// The expiries that are still to come.
+    /// The future times at which signing secrets expire.
     fn expiries(&self, now: OffsetDateTime) -> impl Iterator<Item = OffsetDateTime> {
         self.secrets_until
             .iter()
@@ -86,7 +87,7 @@ impl SourceDefinition {
             .filter(move |until| *until > now)
     }
 
-    fn read(&self, inputs: EntryInputs<'_>) -> Result<Source, Vec<FieldError>> {
+    fn to_source(&self, inputs: EntryInputs<'_>) -> Result<Source, Vec<FieldError>> {
         let invalid = |field, message| vec![FieldError::new(field, message)];
         let verifier: Value = serde_json::from_str(&self.verifier)
             .map_err(|_| invalid("verifier", "is not JSON: set it again"))?;
@@ -114,7 +115,7 @@ impl SourceDefinition {
         Ok(source)
     }
 
-    /// Adds the secrets that the row has and that have not expired.
+    /// Decrypts the stored secrets into `source`, except signing secrets that have expired.
     fn decrypt_secrets(
         &self,
         source: &mut Source,
@@ -135,8 +136,8 @@ impl SourceDefinition {
         }
 
         if let Some(recover) = &mut source.recover {
-            // The settings have a fingerprint in place of the key. Without the matching key, the
-            // credential stays empty, and only recovery fails.
+            // The settings have a fingerprint in place of the provider's API key. Unless the stored
+            // API key decrypts and matches it, the credential stays empty, and only recovery fails.
             let stored_fingerprint = std::mem::take(&mut recover.credential);
             if let Some(sealed) = &self.recover_key
                 && let Ok(key) = open(SecretField::RecoverKey, sealed)

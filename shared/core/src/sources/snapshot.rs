@@ -35,7 +35,8 @@ impl SourceEntry {
     }
 }
 
-/// The sources of the file and the managed sources, by name. `hooks.system` is not among them.
+/// The sources in `hooks.yaml` (*the file*) and the managed sources, by name. `hooks.system` is not
+/// among them.
 #[derive(Debug, Clone)]
 pub struct SourcesSnapshot {
     config: Arc<Config>,

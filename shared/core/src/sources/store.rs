@@ -26,7 +26,7 @@ crate::statements! {
 #[derive(Debug, Clone, Copy, FromRow)]
 pub(super) struct Revision {
     pub revision: i64,
-    /// Unlike `revision`, this never repeats after a restore.
+    /// A random id of the latest change. Unlike `revision`, it never repeats after a restore.
     pub change_id: Uuid,
     pub now: OffsetDateTime,
 }
@@ -48,6 +48,7 @@ pub(super) struct SourceDefinition {
     /// When each of the secrets in `signing` expires, if it does.
     pub secrets_until: Vec<Option<OffsetDateTime>>,
     pub has_verify_token: bool,
+    /// The encrypted signing secrets, newest first.
     pub signing: Option<Vec<Vec<u8>>>,
     pub verify_token: Option<Vec<u8>>,
     pub recover_key: Option<Vec<u8>>,

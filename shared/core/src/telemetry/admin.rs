@@ -99,7 +99,7 @@ struct Conditions {
     /// How long the service stays ready during an outage.
     tolerance: Duration,
     was_ready: bool,
-    /// Since when at least one condition has been failing. None if the service was never ready.
+    /// When conditions began to fail. None while all are met, or if the service was never ready.
     failing_since: Option<Instant>,
 }
 
@@ -142,7 +142,7 @@ impl Conditions {
 }
 
 impl Readiness {
-    /// Creates a readiness whose conditions are not met yet.
+    /// Starts with these conditions, none of which is met yet.
     pub fn waiting_for(conditions: &[&'static str]) -> Self {
         let readiness = Self::default();
         for condition in conditions {
@@ -157,7 +157,7 @@ impl Readiness {
         self.0.lock().tolerance = time;
     }
 
-    /// Marks a condition as met. Logs the recovery if the failure was logged.
+    /// Marks a condition as met. If its failure was logged, this is logged too.
     pub fn pass(&self, condition: &'static str) {
         let previous_reason = self.0.lock().set(condition, None);
         if previous_reason.is_some_and(|reason| reason != NOT_CHECKED) {

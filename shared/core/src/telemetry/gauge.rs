@@ -7,7 +7,7 @@ use prometheus_client::metrics::gauge::Gauge;
 pub struct GaugeGuard(Gauge);
 
 impl GaugeGuard {
-    /// Raises the gauge.
+    /// Raises the gauge by one, and returns the guard that lowers it again.
     pub fn in_gauge(gauge: &Gauge) -> Self {
         gauge.inc();
         Self(gauge.clone())

@@ -5,7 +5,8 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Enough to see what is wrong with a provider's requests while you set it up.
+/// The number of lines that keep their level in each period. It is enough to see what is wrong with
+/// a provider's requests while you set it up.
 const LINES_PER_PERIOD: u32 = 10;
 const PERIOD: Duration = Duration::from_secs(60);
 
@@ -15,7 +16,7 @@ pub struct LogLimit {
     /// What the lines are about, in the plural.
     topic: &'static str,
     usual_level: Level,
-    /// The current period of each source.
+    /// The count of the current minute for each source.
     periods: Mutex<BTreeMap<String, Period>>,
 }
 

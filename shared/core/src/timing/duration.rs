@@ -4,7 +4,7 @@ use crate::FieldError;
 use std::fmt;
 use std::time::Duration;
 
-/// The longest duration: 100 years, all counted as leap years.
+/// The maximum duration: 100 years, all counted as leap years.
 const MAX_DURATION: Duration = Duration::from_hours(100 * 366 * 24);
 
 /// A unit in which users write durations.

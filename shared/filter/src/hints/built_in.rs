@@ -11,7 +11,7 @@ use crate::short::{FieldTest, ShortForm, Term, write_value};
 const MIN_LIKENESS: f64 = 0.6;
 /// Longer types are not compared, because a comparison costs the product of the two lengths.
 const MAX_TYPE_BYTES: usize = 100;
-/// How many recent event types are compared with each type that the filter asks for in vain.
+/// The maximum number of recent event types that are compared with each unmatched type of a filter.
 const MAX_TYPES: usize = 300;
 
 const NO_TYPES: &str = "These events have no type, because their source is not set to read one, so \

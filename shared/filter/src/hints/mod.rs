@@ -13,7 +13,8 @@ use crate::shadow::is_built_in;
 use crate::short::{FieldTest, Operator, Term, write_value};
 use std::collections::BTreeSet;
 
-/// How many conditions of a search are checked. Each costs a pass over all samples.
+/// The maximum number of a search's conditions that are checked. Each costs a pass over all
+/// samples.
 const MAX_CONDITIONS: usize = 4;
 /// The maximum number of sample events.
 const MAX_SAMPLES: usize = 60;
@@ -58,13 +59,13 @@ impl RecentEvents {
         }
     }
 
-    /// Notes the stored type of a recent event, whether or not that event is a sample.
+    /// Records the stored type of a recent event, whether or not that event is a sample.
     pub fn add_type(&mut self, event_type: Option<&str>) {
         let names = event_type.into_iter().flat_map(split_types);
         self.types.extend(names.map(str::to_owned));
     }
 
-    /// Keeps an event, unless there are enough already. This may decompress its body.
+    /// Keeps an event as a sample, unless there are enough samples. This may decompress its body.
     pub fn add_sample(&mut self, sample: SampleEvent) {
         if self.samples.len() == MAX_SAMPLES || self.sample_bytes > MAX_SAMPLE_BYTES {
             return;
@@ -81,7 +82,8 @@ impl RecentEvents {
 pub struct SampleEvent {
     /// The event's content. The caller must have masked the credentials in headers and target.
     pub document: Document,
-    /// Whether a field holds a credential, by its name. The body itself has the empty name.
+    /// Says whether the body field with this name holds a credential. The empty name stands for the
+    /// whole body.
     pub is_credential: Box<dyn Fn(&str) -> bool + Send>,
 }
 
@@ -143,7 +145,7 @@ impl EventSearch {
         hints.extend(self.phrase_hint());
         hints.extend(self.value_hint(&recent.samples));
 
-        // If no event has a type, the encoding may be hiding that too, as in a wrapped Pub/Sub
+        // If no event has a type, the encoding may be hiding the type too, as in a wrapped Pub/Sub
         // message.
         if self.needs_body() || recent.types.is_empty() {
             hints.extend(recent.encoding_advice.map(Hint::plain));
@@ -151,7 +153,8 @@ impl EventSearch {
         hints
     }
 
-    /// The hints about conditions. One mistake can look like several, so the most specific wins.
+    /// The hints about conditions. One mistake can cause several hints, so a specific hint replaces
+    /// the general ones.
     fn condition_hints(&self, recent: &RecentEvents) -> Vec<Hint> {
         let conditions = self.conditions().iter().take(MAX_CONDITIONS);
         let specific = conditions

@@ -7,7 +7,7 @@ use crate::filter::Filter;
 use crate::short::write_value;
 use std::collections::BTreeSet;
 
-/// How many conditions a suggestion has at most, so that it fits into the search box.
+/// The maximum number of conditions in a suggested search, so that it fits into the search box.
 const MAX_PARTS: usize = 8;
 
 /// A field that contains the searched text, and the text's spelling in that field. The spelling

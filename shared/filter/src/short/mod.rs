@@ -84,7 +84,7 @@ pub struct SyntaxError {
     pub problem: String,
 }
 
-/// The spellings of the operators. `>=` comes before `>`, because the first match counts.
+/// The spellings of the operators. `>=` comes before `>`, because the first match wins.
 const OPERATORS: [(&str, Operator); 10] = [
     ("==", Operator::Equal),
     ("=", Operator::Equal),

@@ -63,7 +63,7 @@ fn requires_type(term: &Term) -> bool {
     path == &["type"] && matches!(test, FieldTest::Compare(Operator::Equal, _))
 }
 
-/// The values that a field can have. Outside the body, there is only text.
+/// The kind of value that a field can have. Fields outside the body are always text.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FieldType {
     Text,

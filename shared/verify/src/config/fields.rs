@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub(crate) struct ValidationReport {
     errors: RefCell<Vec<SettingsError>>,
     warnings: RefCell<Vec<String>>,
-    /// Whether a scheme lacks a secret that may be set later.
+    /// Whether a scheme has no secret yet, in a source that may get its secret later.
     pub(crate) needs_secret: Cell<bool>,
 }
 

@@ -50,7 +50,7 @@ pub struct Ack {
     pub status: u16,
     /// The content type of `body`, if the provider expects one.
     pub content_type: Option<String>,
-    /// The body that the provider expects. If `None`, the relay sends a text for users.
+    /// The body that the provider expects. If `None`, the relay sends its own message.
     pub body: Option<Vec<u8>>,
 }
 
@@ -84,7 +84,7 @@ impl Ack {
     }
 }
 
-/// Reads an HTTP status. `None` unless it is in the range.
+/// Reads an HTTP status code. `None` if it is outside the range.
 pub(crate) fn in_range(status: &Value, range: RangeInclusive<u16>) -> Option<u16> {
     u16::try_from(status.as_u64()?)
         .ok()

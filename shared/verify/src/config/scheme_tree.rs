@@ -8,7 +8,7 @@ use crate::SettingsError;
 use crate::presets;
 use serde_json::{Map, Value};
 
-/// Deepest nesting of combinations.
+/// The maximum nesting depth of combinations.
 const MAX_DEPTH: usize = 4;
 
 /// The parts of a verifier and how they are combined.
@@ -22,7 +22,7 @@ pub(crate) enum SchemeTree<T> {
     Any(Vec<Self>),
 }
 
-/// The keys that describe one scheme, and where they come from.
+/// The settings of one scheme, and where they come from.
 #[derive(Debug, Clone)]
 pub(crate) struct Table {
     /// The key path for errors, such as `verifier.of[1]`.

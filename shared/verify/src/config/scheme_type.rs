@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The verifier of a source whose events your own applications publish. It is not a preset, because
-/// no provider sends them.
+/// no provider sends these events.
 pub(super) const PUBLISH: &str = "publish";
 
 /// How a scheme authenticates a request. `shared/docs/reference/verifiers.md` describes each type.

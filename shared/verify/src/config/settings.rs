@@ -28,7 +28,8 @@ pub struct VerifierSettings {
     /// rejected. If it is too high, a captured request can be replayed for that long.
     #[serde(deserialize_with = "seconds")]
     pub skew_window: Option<Duration>,
-    /// The time limit for schemes without a `max_age`. The default is 300 seconds.
+    /// The top-level `skew_window`, which is the time limit for schemes without a `max_age`. The
+    /// default is 300 seconds.
     #[serde(deserialize_with = "seconds")]
     pub default_skew: Option<Duration>,
     /// For how long the source's events are stored. `None` means forever. A used one-time token is
@@ -52,14 +53,15 @@ pub struct VerifierSettings {
     pub ack: Option<Value>,
     /// Overrides the response to a rejected request: `{status, body}`. The default is 401.
     pub reject: Option<Value>,
-    /// Whether the secret may be set later. A scheme then compiles without it; see
+    /// Whether the secret may be set later. If so, a scheme compiles without a secret; see
     /// [`crate::Verifier::needs_secret`].
     #[serde(skip)]
     pub secret_is_optional: bool,
     /// Until this time, a handshake may bring a new secret although the source already has one.
     #[serde(skip)]
     pub handshake_until: Option<OffsetDateTime>,
-    /// Keys fetched from providers. Without it, only configured keys are used.
+    /// The cache of public keys that were fetched from providers. If `None`, only configured keys
+    /// are used.
     #[serde(skip)]
     pub keys: Option<Arc<KeyStore>>,
 }

@@ -1,6 +1,6 @@
 //! Looks for mistakes in the configured URL, which break verification if the scheme signs the URL.
 
-use super::{Case, Hypothesis, with_keys};
+use super::{Case, Hypothesis, with_options};
 use crate::config::scheme_tree;
 use crate::config::settings::VerifierSettings;
 use crate::request::public_url;
@@ -8,11 +8,11 @@ use crate::request::recorded::OwnedRequest;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// The longest URL whose variants are tried. The sender chooses the URL, so this bounds the work.
+/// Variants are not tried for a longer URL. The sender chooses the URL, so this bounds the work.
 const MAX_URL_BYTES: usize = 2048;
-/// How many parts of a path a proxy may have added.
+/// The maximum number of path segments that a proxy is assumed to have added.
 const MAX_ADDED_PARTS: usize = 4;
-/// The most URLs to try. Each costs a pass over the body.
+/// The maximum number of URLs to try. Each costs a pass over the body.
 const MAX_URLS: usize = 100;
 
 /// A URL that the provider may have signed.
@@ -60,13 +60,13 @@ pub(super) fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothe
 fn hypothesis(case: &Case<'_>, setting: UrlSetting, variant: UrlVariant) -> Option<Hypothesis> {
     let UrlVariant { url, difference } = variant;
 
-    // The verifier takes the query from the request, so change both.
+    // The verifier takes the query from the request, so change the request as well as the settings.
     let request = OwnedRequest {
         target: public_url::path_and_query(&url).to_owned(),
         ..case.request.clone()
     };
     let settings = match setting {
-        UrlSetting::VerifierUrl => with_keys(case.settings, json!({"url": url}))?,
+        UrlSetting::VerifierUrl => with_options(case.settings, json!({"url": url}))?,
         UrlSetting::PublicUrl => VerifierSettings {
             public_url: Some(url),
             ..case.settings.clone()

@@ -8,9 +8,9 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use std::io::Read as _;
 
-/// The largest body for which changes are tried.
+/// Changes are not tried on a larger body.
 const MAX_BODY_BYTES: usize = 1024 * 1024;
-/// Limit for decompressing a body, in bytes.
+/// The maximum size of a body after decompression.
 const MAX_DECOMPRESSED_BYTES: u64 = 4 * 1024 * 1024;
 /// JSON with more commas, lists and objects than this is not reformatted. Each costs up to 300
 /// bytes when parsed, and up to 500 when indented. GitHub's largest ordinary events have about

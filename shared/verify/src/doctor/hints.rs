@@ -18,7 +18,7 @@ const MAX_SUGGESTIONS: usize = 3;
 const MILLISECOND_DIGITS: usize = 13;
 
 /// Explains a request whose signature is right, but whose time is outside the limits.
-pub(super) fn clock(case: &Case<'_>, rejection: &Rejection) -> Vec<String> {
+pub(super) fn explain_time(case: &Case<'_>, rejection: &Rejection) -> Vec<String> {
     let fact = format!(
         "The signature is right; the request was {}.",
         rejection.detail
@@ -78,7 +78,7 @@ fn clock_cause(case: &Case<'_>, reason: Reason) -> String {
 /// Verifies the request once with each time unit.
 fn verdicts_in_other_units(case: &Case<'_>) -> Vec<(Hypothesis, Verdict)> {
     let mut verdicts = Vec::new();
-    for hypothesis in scheme::units(case) {
+    for hypothesis in scheme::time_units(case) {
         if let Some(verdict) = hypothesis.verdict(case, case.now) {
             verdicts.push((hypothesis, verdict));
         }
@@ -101,7 +101,7 @@ fn is_beyond_clock_error(case: &Case<'_>, hypothesis: &Hypothesis, reason: Reaso
 }
 
 /// Explains a request that lacks a required value, by describing what it has instead.
-pub(super) fn missing(case: &Case<'_>) -> Vec<String> {
+pub(super) fn explain_missing(case: &Case<'_>) -> Vec<String> {
     let view = RequestView::new(case.request.as_request());
     let tables = scheme_tree::tables(&case.settings.verifier);
     let expected_headers: Vec<Selector> = tables.iter().flat_map(signature_headers).collect();
@@ -251,8 +251,8 @@ fn presets_with_present_headers(
     names
 }
 
-/// The headers that a scheme reads its signature from, without `Authorization`, which many schemes
-/// use.
+/// The headers that a scheme reads its signature from. `Authorization` is left out, because many
+/// schemes use it.
 fn signature_headers(table: &Table) -> Vec<Selector> {
     let listed = |key: &str| table.map.get(key).and_then(texts).unwrap_or_default();
     let built_in = match table.scheme_type() {
@@ -291,7 +291,7 @@ fn signature_headers(table: &Table) -> Vec<Selector> {
 }
 
 /// Describes what is unusual about a request for which no change made the signature match.
-pub(super) fn without_proof(case: &Case<'_>) -> Vec<String> {
+pub(super) fn possible_causes(case: &Case<'_>) -> Vec<String> {
     let view = RequestView::new(case.request.as_request());
     let mut reasons = Vec::new();
 
@@ -330,7 +330,8 @@ pub(super) fn without_proof(case: &Case<'_>) -> Vec<String> {
     reasons
 }
 
-/// Points out the mode of a Stripe event, because each mode has its own secret.
+/// Points out whether a Stripe event is from live or test mode, because each mode has its own
+/// secret.
 fn live_mode_hint(view: &RequestView<'_>) -> Option<String> {
     let is_live: bool = view.json()?.get("livemode")?.as_written().parse().ok()?;
     let mode = if is_live { "live" } else { "test" };

@@ -30,7 +30,8 @@ pub struct Case<'a> {
     pub request: &'a OwnedRequest,
     /// The time to verify at, usually when the request arrived.
     pub now: OffsetDateTime,
-    /// The secrets of other sources, each with the source's name.
+    /// The secrets of the relay's other sources, each after its source's name. The doctor tries
+    /// them too, in case two sources were mixed up.
     pub others: &'a [(String, Secret)],
 }
 
@@ -43,7 +44,7 @@ pub struct Diagnosis {
     pub reasons: Vec<String>,
     /// Whether the cause is proved, not only suspected. True for a valid request.
     pub certain: bool,
-    /// The response, if the request is a handshake.
+    /// What the relay would respond, if the request is a handshake.
     pub response: Option<ChallengeResponse>,
 }
 
@@ -107,12 +108,12 @@ impl Hypothesis {
     /// Whether the signature matches after this change.
     fn proves(&self, case: &Case<'_>) -> bool {
         self.verdict(case, case.now)
-            .is_some_and(|verdict| is_signed(&verdict))
+            .is_some_and(|verdict| signature_matches(&verdict))
     }
 }
 
 /// Whether the signature was right, even if the time was not.
-fn is_signed(verdict: &Verdict) -> bool {
+fn signature_matches(verdict: &Verdict) -> bool {
     match verdict {
         Verdict::Ok(_) => true,
         // An unsigned handshake proves nothing.
@@ -197,10 +198,10 @@ fn explain(case: &Case<'_>, rejection: &Rejection) -> Diagnosis {
     }
 
     let reasons = match rejection.reason {
-        Reason::Stale | Reason::Future => hints::clock(case, rejection),
+        Reason::Stale | Reason::Future => hints::explain_time(case, rejection),
         Reason::ConfigError | Reason::IpDenied => vec![detail],
         _ if hints::is_raw_sns_message(case) => vec![hints::RAW_SNS_MESSAGE.into(), detail],
-        Reason::MissingHeader => [vec![detail], hints::missing(case)].concat(),
+        Reason::MissingHeader => [vec![detail], hints::explain_missing(case)].concat(),
         // A handshake is rejected for its token or origin, not for its signature, so other secrets
         // cannot help.
         Reason::BadSignature if rejection.handshake.is_some() => vec![detail],
@@ -224,7 +225,7 @@ fn search_cause(case: &Case<'_>, rejection: &Rejection, detail: String) -> Diagn
         return Diagnosis::suspected(verdict, vec![mistake, detail]);
     }
 
-    let hints = hints::without_proof(case);
+    let hints = hints::possible_causes(case);
     let conclusion = if hints.is_empty() {
         NO_EXPLANATION
     } else {
@@ -256,7 +257,7 @@ fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
         .into_iter()
         .chain(secret::from_other_sources(case))
         .chain(scheme::hypotheses(case))
-        .chain(scheme::units(case))
+        .chain(scheme::time_units(case))
         .chain(body::hypotheses(case))
         .chain(address::hypotheses(case))
         .chain(scheme::from_other_presets(case))
@@ -271,9 +272,9 @@ fn sentence(detail: &str) -> String {
     }
 }
 
-/// The settings with these keys of the scheme overridden. `None` if the verifier is a list or a
-/// combination, because it is then unclear which part the keys are for.
-fn with_keys(settings: &VerifierSettings, keys: Value) -> Option<VerifierSettings> {
+/// The settings with these options of the scheme overridden, such as `{"encoding": "hex"}`. `None`
+/// if the verifier is a list or a combination, because it is then unclear which part to change.
+fn with_options(settings: &VerifierSettings, options: Value) -> Option<VerifierSettings> {
     if settings.verifier.is_array() {
         return None;
     }
@@ -282,7 +283,7 @@ fn with_keys(settings: &VerifierSettings, keys: Value) -> Option<VerifierSetting
     };
 
     let changed_tables = tables.into_iter().map(|mut table| {
-        scheme_tree::override_keys(&mut table.map, keys.as_object()?);
+        scheme_tree::override_keys(&mut table.map, options.as_object()?);
         Some(Value::Object(table.map))
     });
     Some(VerifierSettings {

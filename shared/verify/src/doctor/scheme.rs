@@ -1,6 +1,6 @@
 //! Mistakes in the scheme: a wrong key encoding, signature encoding, digest, time unit or provider.
 
-use super::{Case, Hypothesis, with_keys};
+use super::{Case, Hypothesis, with_options};
 use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
@@ -8,7 +8,8 @@ use crate::keys::spec::key_setting;
 use crate::presets;
 use serde_json::{Value, json};
 
-/// Ways to decode a secret into a key: prefixes to remove, the encoding, and both in words.
+/// Ways to decode a secret into a signing key: the prefixes to remove, the encoding, and a
+/// description for the user.
 const KEY_DECODINGS: [(&[&str], &str, &str); 5] = [
     (
         &[],
@@ -33,8 +34,8 @@ const KEY_DECODINGS: [(&[&str], &str, &str); 5] = [
     ),
 ];
 
-/// Values to try for a key of the scheme: the key, the value, and the explanation to report if the
-/// signature then matches.
+/// Values to try for an option of the scheme: the option, the value, and the explanation to report
+/// if the signature then matches.
 const OTHER_VALUES: [(&str, &str, &str); 10] = [
     ("encoding", "hex", "The signature is encoded in hexadecimal"),
     ("encoding", "base64", "The signature is encoded in base64"),
@@ -64,8 +65,8 @@ const OTHER_VALUES: [(&str, &str, &str); 10] = [
     ),
 ];
 
-/// Optional keys of a scheme, and what it means if the request is valid without that key.
-const OPTIONAL_KEYS: [(&str, &str); 2] = [
+/// Options to try removing from the scheme, each with what it means if the request is then valid.
+const REMOVABLE_OPTIONS: [(&str, &str); 2] = [
     (
         "require",
         "The signature is right, but another value that the scheme requires is missing or wrong.",
@@ -76,22 +77,22 @@ const OPTIONAL_KEYS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Tries other ways to turn the secret into a key.
+/// Tries other ways to turn the secret into a signing key.
 pub(super) fn key_decodings(case: &Case<'_>) -> Vec<Hypothesis> {
     let mut hypotheses = Vec::new();
     for (prefixes, encoding, how) in KEY_DECODINGS {
-        let keys = json!({"key": {"strip_prefix": prefixes, "encoding": encoding}});
+        let options = json!({"key": {"strip_prefix": prefixes, "encoding": encoding}});
         let meaning = format!(
             "The scheme decodes the secret in the wrong way: the signature matches if {how}. \
              Set `{}` in the verifier.",
             key_setting(prefixes, encoding)
         );
-        hypotheses.extend(hypothesis(case, keys, meaning));
+        hypotheses.extend(hypothesis(case, options, meaning));
     }
     hypotheses
 }
 
-/// Tries the source's scheme with one key changed.
+/// Tries the source's scheme with one option changed.
 pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
     let mut hypotheses = key_decodings(case);
 
@@ -101,20 +102,20 @@ pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
         hypotheses.extend(hypothesis(case, json!({key: value}), meaning));
     }
 
-    for (key, meaning) in OPTIONAL_KEYS {
+    for (key, meaning) in REMOVABLE_OPTIONS {
         hypotheses.extend(hypothesis(case, json!({key: null}), meaning.to_owned()));
     }
     hypotheses
 }
 
-/// The hypothesis that the scheme should have these keys.
-fn hypothesis(case: &Case<'_>, keys: Value, meaning: String) -> Option<Hypothesis> {
-    let settings = with_keys(case.settings, keys)?;
+/// The hypothesis that the scheme should have these options.
+fn hypothesis(case: &Case<'_>, options: Value, meaning: String) -> Option<Hypothesis> {
+    let settings = with_options(case.settings, options)?;
     Some(Hypothesis::settings(settings, meaning))
 }
 
 /// Tries the scheme with other time units.
-pub(super) fn units(case: &Case<'_>) -> Vec<Hypothesis> {
+pub(super) fn time_units(case: &Case<'_>) -> Vec<Hypothesis> {
     let units = [
         ("s", "seconds"),
         ("ms", "milliseconds"),
@@ -123,10 +124,10 @@ pub(super) fn units(case: &Case<'_>) -> Vec<Hypothesis> {
 
     let mut hypotheses = Vec::new();
     for (unit, name) in units {
-        let keys = json!({"timestamp": {"unit": unit}});
+        let options = json!({"timestamp": {"unit": unit}});
         let meaning =
             format!("The timestamp is in {name}, but the scheme expects a different unit.");
-        hypotheses.extend(hypothesis(case, keys, meaning));
+        hypotheses.extend(hypothesis(case, options, meaning));
     }
     hypotheses
 }

@@ -28,7 +28,7 @@ pub(crate) struct HandshakeRule {
     pub(crate) signed: bool,
     accept: Vec<AcceptRule>,
     /// The key path of `accept`, for errors.
-    accept_key: String,
+    accept_path: String,
     /// The query parameter that must equal `verify_token`, if any.
     token_check: Option<String>,
     /// Whether the handshake is accepted only while the source has no secret, or until
@@ -71,7 +71,7 @@ impl AcceptRule {
     }
 }
 
-/// The conditions that a request must all meet to be this handshake.
+/// The conditions that identify a handshake. A request must meet all of them.
 #[derive(Debug, Default)]
 struct HandshakeTrigger {
     method: Option<String>,
@@ -176,7 +176,7 @@ impl HandshakeRule {
             when,
             signed,
             accept,
-            accept_key: table.key_path("accept"),
+            accept_path: table.key_path("accept"),
             token_check,
             needs_no_secret: table.flag("needs_no_secret", false),
             store_secret,
@@ -190,8 +190,8 @@ impl HandshakeRule {
     }
 
     /// The patterns of the texts that this handshake signs for anybody ([`OpenTexts`]). Reports an
-    /// error for each such value that `accept` doesn't restrict, or that could be a JSON object,
-    /// because an attacker could get a forged event signed that way.
+    /// error if `accept` doesn't restrict such a text, or allows it to be a JSON object, because an
+    /// attacker could get a forged event signed that way.
     pub(crate) fn open_texts(&self, signs_body: bool, report: &ValidationReport) -> Vec<Regex> {
         let mut patterns = Vec::new();
         for selector in self.respond.signed_values() {
@@ -217,7 +217,7 @@ impl HandshakeRule {
                  cannot match `{{`, such as [A-Za-z0-9_-]{{1,100}}",
                 selector.spelling()
             );
-            report.error(&self.accept_key, message);
+            report.error(&self.accept_path, message);
         }
         patterns
     }

@@ -10,7 +10,7 @@ use crate::request::json;
 use crate::request::selector::Selector;
 use crate::verdict::Rejection;
 
-/// Longest value that is echoed back, in bytes.
+/// The maximum length of a value that is echoed back.
 pub(super) const MAX_ECHO_BYTES: usize = 2000;
 
 /// How placeholders in a response begin. Any other brace is plain text, because responses are often

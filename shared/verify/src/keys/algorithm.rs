@@ -16,8 +16,8 @@ use sha2::{Digest as _, Sha256};
 use subtle::{Choice, ConstantTimeEq as _};
 use zeroize::Zeroizing;
 
-/// A shorter key causes a warning, because it can be guessed. Standard Webhooks asks for 24 to 64
-/// bytes.
+/// An HMAC key that is shorter than this causes a warning, because it can be guessed. Standard
+/// Webhooks asks for 24 to 64 bytes.
 const SHORT_KEY_BYTES: usize = 16;
 
 /// Bodies up to this size are checked against every secret even after a match, so that timing does
@@ -197,7 +197,7 @@ fn pairs<'p, K>(
         .flat_map(move |key| candidates.iter().map(move |candidate| (key, candidate)))
 }
 
-/// Reports a public key where a shared secret is needed, and the reverse.
+/// Reports an error for a public key where a shared secret is needed, and vice versa.
 ///
 /// If a public key were used as a shared secret, anyone could sign.
 fn reject_wrong_key_kind(kind: SignatureType, context: &CompileContext<'_>) {

@@ -33,7 +33,7 @@ const ALGORITHMS: [&dyn SignatureVerificationAlgorithm; 4] = [
 #[derive(Debug)]
 pub(crate) struct TrustedRoot(TrustAnchor<'static>);
 
-/// The certificates that a token brings, in DER. Nothing about them is verified yet.
+/// The certificates that a token contains, in DER. Nothing about them is verified yet.
 #[derive(Debug)]
 pub(crate) struct CertificateChain {
     pub(crate) leaf: CertificateDer<'static>,
@@ -103,9 +103,9 @@ impl TrustedRoot {
         // leaf directly, the token's intermediate was never verified.
         let issuer = path.intermediate_certificates().next();
         let issuer = issuer.ok_or(ChainError::MissingAppStoreExtension)?;
-        with_extension(&issuer.der(), INTERMEDIATE_EXTENSION)?;
+        parse_with_extension(&issuer.der(), INTERMEDIATE_EXTENSION)?;
 
-        let leaf = with_extension(&chain.leaf, LEAF_EXTENSION)?;
+        let leaf = parse_with_extension(&chain.leaf, LEAF_EXTENSION)?;
         let key = leaf.subject_public_key_info.subject_public_key;
         Ok(SigningKey(key.raw_bytes().to_vec()))
     }
@@ -120,7 +120,7 @@ impl SigningKey {
 }
 
 /// Parses a certificate that must have this extension.
-fn with_extension(
+fn parse_with_extension(
     der: &[u8],
     id: ObjectIdentifier,
 ) -> Result<x509_cert::TbsCertificate, ChainError> {

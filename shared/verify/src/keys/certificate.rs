@@ -7,10 +7,11 @@ use rustls_pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
 use x509_cert::der::Decode as _;
 
-/// The longest name of a certificate in a URL. Amazon's have 58 characters, and PayPal's 31.
+/// The maximum length of a certificate's name in a URL. Amazon's names have 58 characters, and
+/// PayPal's 31.
 const MAX_NAME_BYTES: usize = 100;
-/// The longest URL that is parsed, because anybody can put a URL into a request. The longest
-/// genuine URL, which confirms an Amazon SNS subscription, has about 700 bytes.
+/// A longer URL is not parsed, because anybody can put a URL into a request. The longest genuine
+/// URL, which confirms an Amazon SNS subscription, has about 700 bytes.
 const MAX_URL_BYTES: usize = 8 << 10;
 
 /// The public key of a certificate, with the certificate's validity period.

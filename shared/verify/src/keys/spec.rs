@@ -12,10 +12,10 @@ pub(crate) struct KeySpec {
     /// The prefixes to remove. Only the first that matches is removed.
     strip_prefix: Vec<String>,
     pub(crate) encoding: KeyEncoding,
-    /// The hash function whose digest of the decoded secret is the key, if any.
+    /// If set, the decoded secret is hashed with this function, and the digest is the key.
     hash: Option<Hash>,
     /// Whether the secret could also be used as plain text, as for an HMAC but not for a public
-    /// key. If so, a decoding error suggests that.
+    /// key. If so, a decoding error suggests using it as text.
     may_be_text: bool,
 }
 

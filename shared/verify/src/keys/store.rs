@@ -8,8 +8,8 @@
 //! *unproved* until it has verified a request, and *proved* afterwards. Unproved keys never evict
 //! proved keys, and each sender may cause only a few fetches of unproved keys.
 //!
-//! Key sets (JWK Sets) need neither protection, because their URLs come from the configuration.
-//! Each set is replaced as a whole, and fetched at most once a minute (ADR 55).
+//! Key sets (JWK Sets) need none of this protection, because their URLs come from the
+//! configuration. Each set is replaced as a whole, and fetched at most once a minute (ADR 55).
 
 use super::certificate::Certificate;
 use super::jwk::Jwk;
@@ -40,12 +40,12 @@ const MIN_SET_FETCH_INTERVAL: time::Duration = time::Duration::minutes(1);
 /// For how long a key set is used while it cannot be fetched again. A longer time would bridge
 /// longer outages, but also keep a withdrawn key valid for longer.
 const MAX_SET_AGE: time::Duration = time::Duration::hours(24);
-/// The most proved keys, and the most unproved ones. Providers use far fewer.
+/// The maximum number of proved keys, and separately of unproved keys. Providers use far fewer.
 const MAX_KEYS: usize = 100;
-/// How many fetches of unproved keys one sender may cause per minute. A provider needs one for each
-/// new key.
+/// The maximum number of fetches of unproved keys that one sender may cause per minute. A provider
+/// needs one for each new key.
 const MAX_FETCHES_PER_SENDER: u32 = 8;
-/// How many senders may cause such fetches per minute.
+/// The maximum number of senders that may cause fetches of unproved keys per minute.
 const MAX_SENDERS: usize = 64;
 /// The length of the IPv6 prefix that counts as one sender. Networks commonly assign a /48.
 const IPV6_PREFIX_BITS: u32 = 48;
@@ -56,19 +56,19 @@ const IPV6_PREFIX_BITS: u32 = 48;
 pub enum KeyRequest {
     /// A certificate in PEM format.
     Certificate {
-        /// Where the request says the certificate is.
+        /// The certificate's URL, which comes from the request.
         url: String,
     },
     /// One of Plaid's keys, by its id.
     PlaidKey {
         /// The `kid` in the token's header (RFC 7515, section 4.1.4).
         kid: String,
-        /// The account that may fetch it.
+        /// The account with which to fetch the key.
         account: PlaidAccount,
     },
     /// One key of a key set, which is fetched whole.
     KeySet {
-        /// Where the configuration says the set is. No request can change it.
+        /// The set's URL. It comes from the configuration, so no request can change it.
         url: String,
         /// The `kid` in the token's header.
         kid: String,
@@ -139,7 +139,7 @@ struct SetEntry {
     fetching: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// Keys by their names.
+/// Cached keys by their [`KeyRequest::name`].
 type KeysByName = HashMap<String, CacheEntry>;
 
 #[derive(Debug, Default)]
@@ -274,7 +274,7 @@ impl KeyStore {
     /// fetch fails, the old keys stay.
     async fn fill_set(&self, key_request: &KeyRequest, fetch: &dyn Fetch, now: OffsetDateTime) {
         let url = key_request.name();
-        let lock = self.0.lock().set_entry(&url).fetching.clone();
+        let lock = self.0.lock().key_set_entry(&url).fetching.clone();
 
         // A running fetch may bring a missing key, so wait for it only if this key is missing.
         let fetching = if self.is_usable(key_request, now) {
@@ -286,11 +286,11 @@ impl KeyStore {
             return;
         };
 
-        if !self.0.lock().set_entry(&url).begin_fetch(now) {
+        if !self.0.lock().key_set_entry(&url).begin_fetch(now) {
             return;
         }
         if let FetchedKey::Set(keys) = key_request.download(fetch).await {
-            self.0.lock().set_entry(&url).fetched = Some((keys, now));
+            self.0.lock().key_set_entry(&url).fetched = Some((keys, now));
         }
     }
 
@@ -309,7 +309,9 @@ impl KeyStore {
     pub fn is_fresh(&self, key_request: &KeyRequest, now: OffsetDateTime) -> bool {
         let state = self.0.lock();
         if let KeyRequest::KeySet { url, kid } = key_request {
-            return state.set_with(url, kid, REFRESH_SET_AFTER, now).is_some();
+            return state
+                .key_set_with(url, kid, REFRESH_SET_AFTER, now)
+                .is_some();
         }
 
         state
@@ -349,7 +351,7 @@ impl KeyStore {
 
     /// The set at this URL, if it has the key and is not too old to be trusted.
     pub(crate) fn key_set(&self, url: &str, kid: &str, now: OffsetDateTime) -> Option<Arc<KeySet>> {
-        self.0.lock().set_with(url, kid, MAX_SET_AGE, now)
+        self.0.lock().key_set_with(url, kid, MAX_SET_AGE, now)
     }
 }
 
@@ -368,12 +370,12 @@ impl SetEntry {
 }
 
 impl KeyCache {
-    fn set_entry(&mut self, url: &str) -> &mut SetEntry {
+    fn key_set_entry(&mut self, url: &str) -> &mut SetEntry {
         self.sets.entry(url.to_owned()).or_default()
     }
 
     /// The set at this URL, if it has the key and is younger than `max_age`.
-    fn set_with(
+    fn key_set_with(
         &self,
         url: &str,
         kid: &str,

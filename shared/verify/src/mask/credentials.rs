@@ -42,8 +42,8 @@ static HANDSHAKE_LOCATIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
         .collect()
 });
 
-/// The prefix for a location in [`HANDSHAKE_LOCATIONS`] where a scheme's events do have a
-/// credential.
+/// The prefix that marks one of the [`HANDSHAKE_LOCATIONS`] as holding a credential in a scheme's
+/// events too.
 ///
 /// The prefix must not change, because databases store locations with it and never remove them.
 const IN_EVENTS: &str = "in_events:";
@@ -143,7 +143,7 @@ fn table_credentials(table: &Table) -> Vec<Selector> {
         .collect()
 }
 
-/// The locations of a table's signature that are the `Authorization` header.
+/// The entries of a table's `signature` that name the `Authorization` header.
 pub(super) fn signatures_in_authorization(table: &Table) -> Vec<String> {
     let mut places = owned_texts(table.map.get("signature"));
     places.retain(|place| place.eq_ignore_ascii_case("header:Authorization"));

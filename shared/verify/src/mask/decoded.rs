@@ -1,7 +1,7 @@
 //! Undoes percent, form, JSON and HTML encoding, so that a secret can be found however it was
 //! escaped. Remembers where each byte came from, so that the secret can be masked in the original.
 
-/// How many encodings may lie on top of each other, such as JSON in a URL in JSON.
+/// The maximum number of nested encodings that are undone, such as JSON in a URL in JSON.
 const MAX_LAYERS: usize = 3;
 
 /// The entities with which frameworks escape HTML.

@@ -46,8 +46,8 @@ pub(super) fn is_same_name(name: &[u8], listed_name: &str) -> bool {
     name.eq_ignore_ascii_case(listed_name.as_bytes())
 }
 
-/// The locations of credentials and signed headers in a source's requests. Includes those of the
-/// source's earlier verifiers, because stored events still use them.
+/// The locations of credentials and signed headers in a source's requests. Includes the locations
+/// of the source's earlier verifiers, because stored events still have credentials there.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Locations {
     /// The locations whose value is itself a credential, such as `header:X-Gitlab-Token` or
@@ -59,7 +59,7 @@ pub struct Locations {
     pub scheme_headers: Vec<String>,
 }
 
-/// The fields of a source's bodies that hold credentials, by name.
+/// The names of the body fields that hold a source's credentials.
 #[derive(Debug, Clone, Default)]
 pub struct CredentialFields(Vec<String>);
 
@@ -71,8 +71,8 @@ impl CredentialFields {
     }
 
     /// Whether a field's value must not be quoted outside its event, as in a finding. This covers
-    /// more names than [`Self::contains`], which is enough for searches, because a search can only
-    /// confirm a guessed value.
+    /// more names than [`Self::contains`]. Searches can use the shorter list, because a search can
+    /// only confirm a guessed value.
     pub fn forbids_quoting(&self, name: &str) -> bool {
         const WORDS: [&str; 10] = [
             "accesskey",
@@ -158,7 +158,7 @@ impl Locations {
         self.has_header("header:", name)
     }
 
-    /// Whether a location of this kind names the header.
+    /// Whether a location with the prefix `kind`, such as `header:`, names this header.
     pub(super) fn has_header(&self, kind: &str, name: &[u8]) -> bool {
         if self.has_location(kind, name) {
             return true;
@@ -174,8 +174,8 @@ impl Locations {
         digits > 0 && self.has_location(kind, &[stem, b"{n}"].concat())
     }
 
-    /// The names of the headers that hold the source's own credential or a recorded weak signature,
-    /// in lower case.
+    /// The names of the headers that hold the source's own credential or a weak signature with a
+    /// `weak_header:` location, in lower case.
     pub fn credential_headers(&self) -> Vec<String> {
         let names = self.credentials.iter().filter_map(|place| {
             place
@@ -295,7 +295,7 @@ impl Locations {
     /// because any change to such a header breaks the signature.
     pub fn without_copies<'h>(&self, target: &[u8], headers: &'h [Header]) -> Cow<'h, [Header]> {
         let CredentialValues {
-            query_keys,
+            own_in_query,
             others,
             any_in_query,
         } = self.credential_values(target, headers);
@@ -308,10 +308,10 @@ impl Locations {
             }
 
             if self.is_used_by_scheme(name, headers) {
-                return Some(mask_literals(value, query_keys.iter().map(Vec::as_slice)));
+                return Some(mask_literals(value, own_in_query.iter().map(Vec::as_slice)));
             }
 
-            let secrets = query_keys.iter().chain(&others).map(Vec::as_slice);
+            let secrets = own_in_query.iter().chain(&others).map(Vec::as_slice);
 
             // In a URL, also mask parameters by name, because a proxy may have rewritten the URL,
             // and a short credential cannot be found by its value.
@@ -329,7 +329,7 @@ impl Locations {
             .nth(1)
             .unwrap_or_default();
 
-        let mut query_keys = Vec::new();
+        let mut own_in_query = Vec::new();
         let mut others = Vec::new();
         for pair in query.split(|byte| *byte == b'&') {
             let Some(at) = pair.iter().position(|byte| *byte == b'=') else {
@@ -339,12 +339,12 @@ impl Locations {
             let name = form::decode(&pair[..at]);
             let values = || [pair[at + 1..].to_vec(), form::decode(&pair[at + 1..])];
             if self.has_location("query:", &name) {
-                query_keys.extend(values());
+                own_in_query.extend(values());
             } else if is_sensitive_parameter(&String::from_utf8_lossy(&name)) {
                 others.extend(values());
             }
         }
-        let any_in_query = !query_keys.is_empty() || !others.is_empty();
+        let any_in_query = !own_in_query.is_empty() || !others.is_empty();
 
         for (name, value) in headers {
             if self.is_credential_header(name) {
@@ -355,7 +355,7 @@ impl Locations {
         }
 
         CredentialValues {
-            query_keys,
+            own_in_query,
             others,
             any_in_query,
         }
@@ -403,8 +403,8 @@ impl Locations {
 /// The values of the credentials in one request. Values from the query are listed twice: as sent,
 /// and decoded.
 struct CredentialValues {
-    /// The source's credentials in the query.
-    query_keys: Vec<Vec<u8>>,
+    /// The source's own credentials in the query.
+    own_in_query: Vec<Vec<u8>>,
     /// The source's credentials in headers, and parameters whose name suggests a credential.
     others: Vec<Vec<u8>>,
     /// Whether any value of either list is from the query.

@@ -30,7 +30,8 @@ use target::{Masking, masked_target};
 /// The text that replaces each credential, in every interface.
 pub const MASK: &str = "***";
 
-/// The credentials of all presets, because a request may have been sent to the wrong source.
+/// The credential locations of all presets. They are masked in every source, because a request may
+/// have been sent to the wrong source.
 static PRESET_CREDENTIALS: LazyLock<Vec<Selector>> = LazyLock::new(|| {
     presets()
         .flat_map(|preset| credential_selectors(preset.verifier))
@@ -185,7 +186,7 @@ fn selects_header(selector: &Selector, header: &str) -> bool {
     }
 }
 
-/// The length of the shortest secret that is searched for by its value, in bytes.
+/// A secret with fewer bytes than this is not searched for by its value.
 pub(super) const MIN_SECRET_LENGTH: usize = 8;
 
 #[cfg(test)]

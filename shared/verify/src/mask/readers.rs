@@ -62,7 +62,7 @@ impl Locations {
     }
 
     /// The locations of the source's credentials in the bodies of events.
-    fn in_body(&self) -> impl Iterator<Item = Selector> {
+    fn body_selectors(&self) -> impl Iterator<Item = Selector> {
         let in_events = self
             .credentials
             .iter()
@@ -74,19 +74,19 @@ impl Locations {
 
     /// Whether events have the source's credential in their body, where every reader gets it.
     pub fn has_credential_in_body(&self) -> bool {
-        self.in_body().next().is_some()
+        self.body_selectors().next().is_some()
     }
 
     /// Whether events have the source's credential in the form field with this name.
     pub fn is_credential_form_field(&self, name: &str) -> bool {
-        self.in_body()
+        self.body_selectors()
             .any(|selector| matches!(selector, Selector::Form(field) if field == name))
     }
 
     /// The body for display, with the source's credential masked. `None` if there is nothing to
     /// mask.
     pub fn masked_body(&self, headers: &[Header], body: &[u8]) -> Option<Vec<u8>> {
-        let selectors: Vec<Selector> = self.in_body().collect();
+        let selectors: Vec<Selector> = self.body_selectors().collect();
         if selectors.is_empty() || body.is_empty() {
             return None;
         }

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use url::Url;
 
-/// The length of the shortest value that is masked, in bytes. Shorter ones appear by chance, as the
-/// `1` of `X-Version: 1` does.
+/// The minimum length of a masked value, in bytes. Shorter values appear by chance, as the `1` of
+/// `X-Version: 1` does.
 const MIN_LENGTH: usize = 4;
-/// The length of the shortest part of a URL that is masked, in bytes. Shorter ones, such as `hooks`
-/// or `v1`, are not credentials and appear in messages by chance.
+/// The minimum length of a masked part of a URL, in bytes. Shorter parts, such as `hooks` or `v1`,
+/// are not credentials and appear in messages by chance.
 const MIN_URL_SECRET_LENGTH: usize = 6;
 
-/// The most bytes that one byte can take when encoded, as in `\u002f` with each character
+/// The maximum length of one byte after encoding, as in `\u002f` with each character
 /// percent-encoded. This limits how far beyond its visible part a text is searched.
 const MAX_ENCODED_LENGTH: usize = 18;
 

@@ -5,11 +5,11 @@ use super::{MASK, MIN_SECRET_LENGTH, Secrets, body};
 use crate::request::form;
 use std::collections::BTreeSet;
 
-/// The most values whose copies are searched for. The sender chooses their number, and each costs a
-/// pass over the target. Real requests have one or two.
+/// The maximum number of values whose copies are searched for. The sender chooses how many there
+/// are, and each costs a pass over the target. Real requests have one or two.
 const MAX_VALUES: usize = 16;
 
-/// What to mask of a query parameter.
+/// How a query parameter is masked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Masking {
     Nothing,

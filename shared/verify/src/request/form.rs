@@ -11,7 +11,7 @@ pub(crate) type FormPair = (Vec<u8>, Vec<u8>);
 /// The name and the value of a field in a multipart form.
 pub(crate) type MultipartField<'b> = (String, &'b [u8]);
 
-/// The most pairs in a query or a form. No provider sends as many.
+/// The maximum number of pairs in a query or a form. No provider sends that many.
 const MAX_PAIRS: usize = 10_000;
 /// The maximum size of one part's headers in a multipart form, which also limits the field's name.
 /// No scheme reads a field with longer headers.

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 
-/// The deepest nesting of a body. The parser needs a byte for each open list or object.
+/// The maximum nesting depth of a body. The parser needs a byte for each open list or object.
 const MAX_DEPTH: usize = MAX_DECODED_BYTES;
 
 /// The text of one valid JSON value. Each lookup reads that text again.
@@ -66,7 +66,7 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// How many members of an object have a name for which `is_match` holds.
+    /// Counts the members of an object whose name passes `is_match`.
     pub(crate) fn count_members(self, is_match: impl Fn(&str) -> bool) -> usize {
         let mut count = 0;
         self.for_each(|name, _| {

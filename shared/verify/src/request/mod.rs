@@ -18,9 +18,9 @@ use std::net::IpAddr;
 /// The name and the value of a header, as received.
 pub type Header = (Vec<u8>, Vec<u8>);
 
-/// The most bytes that a scheme decodes, whether of one value or of a whole body. This limits the
-/// memory that an unverified request needs in addition to its body. The largest real values are
-/// Amazon SNS messages, with 256 KiB before escaping.
+/// The maximum size of a value, or of a whole body, that a scheme decodes. This limits the memory
+/// that an unverified request needs in addition to its body. The largest real values are Amazon SNS
+/// messages, with 256 KiB before escaping.
 pub(crate) const MAX_DECODED_BYTES: usize = 2 << 20;
 
 /// A value is longer than [`MAX_DECODED_BYTES`].

@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 use std::net::{IpAddr, SocketAddr};
 use time::OffsetDateTime;
 
-/// A bound on `now`, in seconds before or after 1970. It is beyond every valid date.
+/// A bound on `now`, in seconds before or after 1970. Every valid date is within it.
 const MAX_UNIX_SECONDS: f64 = 1e12;
 const NANOSECONDS_PER_SECOND: f64 = 1e9;
 
@@ -31,7 +31,7 @@ pub struct RecordedRequest {
     pub method: String,
     /// The public URL, or only path and query.
     pub url: Option<String>,
-    /// Names and values, in the order received.
+    /// The headers' names and values, in the order received.
     #[serde(default)]
     pub headers: Vec<(String, String)>,
     /// The body in standard base64.
@@ -41,7 +41,7 @@ pub struct RecordedRequest {
     pub provider: Option<String>,
     /// A verifier, as in [`VerifierSettings::verifier`].
     pub config: Option<Value>,
-    /// The only secret. Ignored if there are `secrets`.
+    /// The secret, if there is just one. Ignored if there are `secrets`.
     pub secret: Option<String>,
     /// See [`VerifierSettings::secrets`].
     pub secrets: Option<Vec<String>>,
@@ -63,7 +63,7 @@ pub struct RecordedRequest {
     /// See [`VerifierSettings::cloudevents_origins`].
     #[serde(default)]
     pub cloudevents_origins: Vec<String>,
-    /// Addresses and networks; see [`VerifierSettings::allow`].
+    /// The allowed IP addresses and networks; see [`VerifierSettings::allow`].
     #[serde(default)]
     pub allow: Vec<String>,
     /// The sender's IP address. The record may add a port.

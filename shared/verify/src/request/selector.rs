@@ -10,10 +10,10 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt;
 
-/// Highest number in a family of numbered headers (`X-DocuSign-Signature-1` to `-100`).
+/// The highest number in a family of numbered headers (`X-DocuSign-Signature-1` to `-100`).
 const MAX_FAMILY_NUMBER: u32 = 100;
-/// How many values [`Selector::peek_each`] reads. Providers put at most a few thousand events into
-/// a request.
+/// The maximum number of values that [`Selector::peek_each`] reads. Providers put at most a few
+/// thousand events into a request.
 pub(crate) const MAX_LIST_VALUES: usize = 100_000;
 
 /// The location of a value in a request.
@@ -131,7 +131,8 @@ impl Selector {
         }
     }
 
-    /// All values. Includes repeated headers, and a family's headers in the order of their numbers.
+    /// All values at this location. Includes repeated headers, and a family's headers in the order
+    /// of their numbers.
     pub(crate) fn all<'v>(&self, view: &'v RequestView<'_>) -> Vec<Cow<'v, [u8]>> {
         match self {
             // Passing `Cow::Borrowed` itself would keep the longer lifetime of the request.

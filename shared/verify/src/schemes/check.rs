@@ -55,7 +55,7 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     }
 
     /// The kind of the handshake that is built into this type.
-    fn handshake(&self) -> Option<&'static str> {
+    fn handshake_kind(&self) -> Option<&'static str> {
         None
     }
 
@@ -97,12 +97,12 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     }
 
     /// SHA-256 of the signed content, for types that sign a time. Called only for genuine requests.
-    fn content(&self, _view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, _view: &RequestView<'_>) -> Option<[u8; 32]> {
         None
     }
 
     /// Whether the signature is valid for every body. Different events can then have the same
-    /// [`Self::content`].
+    /// [`Self::content_digest`].
     fn is_reusable(&self) -> bool {
         false
     }
@@ -165,7 +165,7 @@ pub(crate) struct Coverage {
     pub(crate) covers_time: bool,
 }
 
-/// Input for compiling one table.
+/// Everything that is needed to compile the check of one table.
 pub(crate) struct CompileContext<'a> {
     pub(crate) settings: &'a VerifierSettings,
     pub(crate) fields: &'a Fields<'a>,
@@ -178,8 +178,8 @@ pub(crate) struct CompileContext<'a> {
 }
 
 impl CompileContext<'_> {
-    /// Turns all secrets into keys. Reports an error for each invalid secret, and if a required
-    /// secret is missing.
+    /// Turns all secrets into signing keys. Reports an error for each invalid secret, and another
+    /// if a required secret is missing.
     pub(crate) fn keys<K>(
         &self,
         spec: &KeySpec,
@@ -200,7 +200,7 @@ impl CompileContext<'_> {
     pub(crate) fn secret_error(&self, number: usize, message: impl ToString) {
         self.fields
             .report
-            .error(secret_key(number, self.secrets.len()), message);
+            .error(secret_path(number, self.secrets.len()), message);
     }
 
     /// Whether the scheme has no secret, but may get one later. If so, also records that the
@@ -223,7 +223,7 @@ impl CompileContext<'_> {
 }
 
 /// The key path of a secret, for error messages. `count` is the number of secrets.
-pub(crate) fn secret_key(number: usize, count: usize) -> String {
+pub(crate) fn secret_path(number: usize, count: usize) -> String {
     if count == 1 {
         "secret".to_owned()
     } else {
@@ -231,7 +231,7 @@ pub(crate) fn secret_key(number: usize, count: usize) -> String {
     }
 }
 
-/// The `timestamp` key of a table.
+/// The compiled `timestamp` setting of a table.
 #[derive(Debug, Clone)]
 pub(crate) struct TimeRule {
     /// Where the signed time is. `Nowhere` if the scheme has no time, or if its type has a fixed
@@ -239,7 +239,7 @@ pub(crate) struct TimeRule {
     pub(crate) from: TimeLocation,
     pub(crate) unit: TimeUnit,
     pub(crate) limits: TimeLimits,
-    /// The age that the provider's SDK allows, if it is known.
+    /// The maximum age of a signature that the provider's SDK accepts, if it is known.
     pub(crate) sdk_max_age: Option<Duration>,
     /// See [`crate::stale_after`].
     pub(crate) stale_after: Option<Duration>,

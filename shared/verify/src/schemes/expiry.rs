@@ -73,7 +73,7 @@ impl ExpiredSignature {
 }
 
 /// For how long the provider's libraries accept a signature of this `verifier`. `None` if it does
-/// not expire. Of several alternatives, the shortest lifetime counts.
+/// not expire. If there are several alternatives, returns the shortest lifetime.
 pub fn signature_lifetime(verifier: &Value) -> Option<std::time::Duration> {
     let shortest = scheme_tree::tables(verifier)
         .iter()

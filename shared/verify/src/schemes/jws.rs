@@ -31,18 +31,19 @@ use std::sync::Arc;
 use subtle::{Choice, ConstantTimeEq as _};
 use time::{Duration, OffsetDateTime};
 
-/// The longest key id that is fetched. Plaid's ids are UUIDs, which have 36 characters.
+/// The key is not fetched if its id is longer than this. Plaid's ids are UUIDs, which have 36
+/// characters.
 const MAX_KEY_ID_BYTES: usize = 100;
-/// The longest token. It is parsed before it is verified, and a JSON tree can take many times the
-/// size of its text (ADR 30). Google's tokens have about 1 KiB.
+/// The maximum size of a token. A token is parsed before it is verified, and a JSON tree can take
+/// many times the size of its text (ADR 30). Google's tokens have about 1 KiB.
 const MAX_TOKEN_BYTES: usize = 64 * 1024;
 
 /// The lifetime of a token that is signed again, if the old token had `exp` but no start time.
 /// LiveKit's tokens have this lifetime.
 const DEFAULT_LIFETIME_SECONDS: i64 = 300;
 
-// Advice for rejections by a scheme with a key set. Without it, `doctor` would suggest mistakes in
-// the secret, which such a scheme does not have.
+// Advice for rejections by a scheme with a key set. Without this advice, `doctor` would suggest
+// mistakes in the secret, which such a scheme does not have.
 const ENABLE_TOKENS: &str = "Turn on authentication at the provider. In Pub/Sub, that is Enable \
     authentication in the push subscription. If it is on, check whether a proxy removes the \
     header.";
@@ -62,7 +63,7 @@ struct Jws {
     /// The claims that a token must have, with their values.
     claims: Vec<(String, Value)>,
     body_hash: Option<BodyHash>,
-    /// The claim with the timestamp.
+    /// The name of the claim that holds the signed time.
     time: Option<String>,
     unit: TimeUnit,
     /// For how long a token is accepted after its `exp`, and before its `nbf`.
@@ -135,7 +136,8 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         );
     }
 
-    // Only `mask/credentials.rs` uses this key. Reading it here validates it and marks it as known.
+    // Only `mask/credentials.rs` uses this setting. Reading it here validates it and marks it as
+    // known.
     fields.flag("mask_token", false);
     let token_lifetime = fields.typed(
         "token_lifetime",
@@ -573,7 +575,7 @@ impl Jws {
         Ok(())
     }
 
-    /// Whether tokens must have `iat` and `exp`, as those of OpenID Connect do. Nothing else limits
+    /// Whether tokens must have `iat` and `exp`, as OpenID Connect requires. Nothing else limits
     /// the life of a token from a key set, unless the scheme has a `timestamp`.
     fn needs_lifetime(&self) -> bool {
         matches!(self.keys, JwsKeys::Rs256(_)) && self.time.is_none()
@@ -752,7 +754,7 @@ impl Check for Jws {
         www_authenticate(self.prefix.as_ref()?)
     }
 
-    fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         Some(Sha256::digest(self.token(view).ok()?.signing_input).into())
     }
 

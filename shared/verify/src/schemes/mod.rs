@@ -40,7 +40,7 @@ use crate::{Secret, SignError};
 use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime};
 
-/// The most secrets of one scheme. No rotation needs as many.
+/// The maximum number of secrets of one scheme. No rotation needs that many.
 const MAX_SECRETS: usize = 10;
 
 /// For how long a used signature is still remembered after it has expired. A request that passes
@@ -71,7 +71,8 @@ pub(crate) struct Scheme {
     duplicate_policy: DuplicatePolicy,
     has_one_time_token: bool,
     accepts_late_retries: bool,
-    /// Where the body has its signed time. Set only for [`DuplicatePolicy::SignedBody`].
+    /// Where the body has its signed time. `None` unless the policy is
+    /// [`DuplicatePolicy::SignedBody`].
     time_in_body: Option<Selector>,
     unique_bodies: bool,
     is_interactive: bool,
@@ -387,9 +388,9 @@ impl Scheme {
         Ok(signed)
     }
 
-    /// The headers in which the provider usually sends the type: those at the start of
-    /// `event_type`. A header that is listed after a field of the body is only a fallback, so
-    /// signing doesn't set it.
+    /// The headers in which the provider usually sends the event's type. They are listed at the
+    /// start of `event_type`. A header that is listed after a field of the body is only a fallback,
+    /// so signing doesn't set it.
     fn type_headers(&self) -> Vec<Selector> {
         self.event_type
             .iter()
@@ -473,8 +474,8 @@ impl Scheme {
             ids.push(event_type.unwrap_or_default().to_owned());
         }
 
-        // Two endpoints can get the same event in different API versions. Keep both, because a
-        // handler may ignore either version.
+        // Two endpoints can get the same event in different API versions. Keep both events, because
+        // a handler may ignore either version.
         if let Some(version) = self.version.iter().find_map(|location| location.peek(view)) {
             ids.push(id_text(&version));
         }
@@ -503,7 +504,7 @@ impl Scheme {
 
         if timestamp.is_some()
             && !self.check.is_reusable()
-            && let Some(digest) = self.check.content(view)
+            && let Some(digest) = self.check.content_digest(view)
         {
             return Some(Dedupe::SignedContent(digest));
         }
@@ -551,7 +552,7 @@ impl Scheme {
                 .challenges
                 .iter()
                 .map(|rule| rule.kind)
-                .chain(self.check.handshake())
+                .chain(self.check.handshake_kind())
                 .collect(),
         }
     }

@@ -11,8 +11,8 @@ use std::time::Duration;
 /// age, half of the SDK's limit is used instead.
 const RENEW_AFTER: Duration = Duration::from_secs(60);
 
-/// The keys of a table that decide what a signature covers.
-const SIGNING_KEYS: [&str; 9] = [
+/// The options of a scheme that decide what a signature covers.
+const SIGNING_OPTIONS: [&str; 9] = [
     "type",
     "algorithm",
     "signature",
@@ -47,15 +47,15 @@ pub struct Renewable {
     /// Identifies what the scheme signs and how, including a signed URL. Does not depend on its
     /// secrets or time limits.
     pub id: i64,
-    /// The age from which a signature is renewed. Younger ones stay as they are.
+    /// The age from which a signature is renewed. Younger signatures stay as they are.
     pub after: Duration,
 }
 
 impl Renewable {
     /// Derives the id and the renewal age of a table.
     ///
-    /// `signed_url` is the scheme's public URL if it signs that. `tolerance` is the age that the
-    /// provider's SDK allows.
+    /// `signed_url` is the scheme's public URL if the scheme signs the URL. `tolerance` is the age
+    /// that the provider's SDK allows.
     pub(super) fn new(
         fields: &Fields<'_>,
         signed_url: Option<String>,
@@ -72,7 +72,7 @@ impl Renewable {
 
         // Events store the hash of this description as their scheme's id, so its format must not
         // change.
-        let signing_values = SIGNING_KEYS.map(|key| fields.raw(key));
+        let signing_values = SIGNING_OPTIONS.map(|key| fields.raw(key));
         let description = json!([signing_values, time, signed_id, signed_url]);
         let hash = Sha256::digest(description.to_string());
 
@@ -99,7 +99,7 @@ pub struct RenewedSignature {
 }
 
 /// Replaces the value of each header with this name.
-pub(super) fn replace(headers: &mut [Header], name: &str, value: &str) {
+pub(super) fn replace_header(headers: &mut [Header], name: &str, value: &str) {
     for (header, old_value) in headers {
         if header.eq_ignore_ascii_case(name.as_bytes()) {
             *old_value = value.into();

@@ -196,7 +196,7 @@ fn check_time(
         TimeLocation::Selectors(selectors) => {
             let is_signed = templates
                 .iter()
-                .all(|template| has_timestamp(template) || covers(template, selectors));
+                .all(|template| has_timestamp(template) || signs_time_field(template, selectors));
             if !is_signed {
                 fields.error("timestamp", UNSIGNED_TIME);
             }
@@ -212,7 +212,7 @@ const UNSIGNED_TIME: &str =
 
 /// Whether the template signs the timestamp at these selectors without using `{timestamp}`, by
 /// including its field or the whole body.
-fn covers(template: &Template, selectors: &[Selector]) -> bool {
+fn signs_time_field(template: &Template, selectors: &[Selector]) -> bool {
     !selectors.is_empty()
         && selectors.iter().all(|selector| {
             (selector.in_body() && template.covers_body())
@@ -245,7 +245,7 @@ struct SignatureInput<'v, 'r> {
 }
 
 impl TemplateCheck {
-    /// The values of the signature selectors.
+    /// The request's signature headers or fields, not yet parsed.
     fn signatures<'v>(&self, view: &'v RequestView<'_>) -> Result<Vec<Cow<'v, [u8]>>, Rejection> {
         let mut values = Vec::new();
         for selector in &self.signature {
@@ -266,7 +266,7 @@ impl TemplateCheck {
         Ok(values)
     }
 
-    /// Checks that everything is present, then parses it.
+    /// Checks that the signature, the time and the id are present where needed, then parses them.
     fn read<'v, 'r>(
         &'v self,
         view: &'v RequestView<'r>,
@@ -689,7 +689,7 @@ impl Check for TemplateCheck {
         let time = self.unit.write(now);
         let mut headers = view.request.headers.to_vec();
         for name in self.time_selectors().iter().filter_map(Selector::header) {
-            renewable::replace(&mut headers, name, &time);
+            renewable::replace_header(&mut headers, name, &time);
         }
 
         // Signing with the old time shows which secrets the provider has used.
@@ -727,7 +727,7 @@ impl Check for TemplateCheck {
                     let at = new.iter().position(|other| other == signature)?;
                     offered.key_id_of(&old[at])
                 });
-            renewable::replace(&mut headers, name, &value);
+            renewable::replace_header(&mut headers, name, &value);
         }
 
         Some(RenewedSignature {
@@ -736,7 +736,7 @@ impl Check for TemplateCheck {
         })
     }
 
-    fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         let input = self.read(view).ok()?;
 
         // Hash the template that was signed. Otherwise a request with another spelling of HubSpot's

@@ -5,8 +5,8 @@ use crate::keys::encoding::Encoding;
 use crate::verdict::Rejection;
 use subtle::ConstantTimeEq as _;
 
-/// The most signatures that are read from a request. No provider sends as many, even during a
-/// rotation. The rest is ignored, so that a long header cannot cause much work.
+/// The maximum number of signatures that are read from a request. No provider sends that many, even
+/// during a rotation. Further signatures are ignored, so that a long header cannot cause much work.
 const MAX_CANDIDATES: usize = 20;
 
 /// The placeholder for the key id, which a provider may put before each signature.

@@ -11,7 +11,7 @@ use crate::request::selector::Selector;
 use crate::verdict::Rejection;
 use std::borrow::Cow;
 
-/// Literal text or a placeholder. [`placeholder`] has the spelling of each.
+/// Literal text or a placeholder. [`placeholder`] shows how each placeholder is written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TemplatePiece {
     Literal(Vec<u8>),

@@ -190,7 +190,7 @@ pub(super) fn fit_into_retention(
     ));
 }
 
-/// For how long a token is accepted outside the lifetime that it states: the `skew_window`.
+/// For how long a token is accepted before or after its stated lifetime. This is the `skew_window`.
 pub(super) fn leeway(settings: &VerifierSettings) -> Duration {
     source_window(settings)
         .or(top_level_window(settings))

@@ -27,8 +27,8 @@ impl Inspector {
         }
     }
 
-    /// Returns the token once the user has confirmed the code. Fails if it was denied or has
-    /// expired.
+    /// Returns the token once the user has confirmed the code. Returns `None` while the code is
+    /// unconfirmed, and fails if the code was denied or has expired.
     pub async fn poll_pairing(&self, device_code: &str) -> Result<Option<Secret>> {
         let request = PollPairingRequest {
             device_code: device_code.to_owned(),
@@ -213,7 +213,7 @@ impl Inspector {
             .await
     }
 
-    /// Revokes the token of this client.
+    /// Revokes the token that this client uses.
     pub async fn revoke_own_token(&self) -> Result<()> {
         let url = self.url(&["api", "me", "tokens", "self", "revoke"]);
         self.post_expecting_no_content(url, &NoParameters {}, "your token")

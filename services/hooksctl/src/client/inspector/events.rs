@@ -30,7 +30,7 @@ impl Inspector {
         }
     }
 
-    /// Opens the stream of new events. `after` is the last id of an earlier stream.
+    /// Opens the stream of new events. To resume an earlier stream, pass its last id as `after`.
     pub async fn live_events(&self, after: Option<&str>) -> Result<Response> {
         let query = LiveEventQuery {
             after: after.map(str::to_owned),

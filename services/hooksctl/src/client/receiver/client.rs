@@ -26,7 +26,7 @@ pub struct TargetResponse {
     pub head: ResponseHead,
     /// The first bytes of the body. For an error response, there are enough to find its message.
     pub excerpt: Vec<u8>,
-    /// Whether the body broke off, or reached [`MAX_READ_BYTES`].
+    /// Whether the body ended early, or reached [`MAX_READ_BYTES`].
     pub is_cut_off: bool,
     /// The request's credentials, which must be masked in any text that is taken from the body.
     pub secrets: Arc<Secrets>,

@@ -14,7 +14,7 @@ use hooks_subscribe_api::{Comment, NOTICE_EVENT, Notice, NoticeReason};
 use std::fmt::Display;
 use std::time::Duration;
 
-/// The keepalive interval of a server that announces none.
+/// The keepalive interval to assume if the server announces none.
 const ASSUMED_KEEPALIVE: Duration = Duration::from_secs(30);
 /// If the server announces a longer interval, it is treated as a mistake and ignored.
 const MAX_KEEPALIVE_SECONDS: f64 = 3600.0;
@@ -33,7 +33,7 @@ pub enum StreamPart {
         reason: String,
     },
     Comment(Comment),
-    /// The filter left out the events up to this one.
+    /// The filter left out the events up to the sequence `last`.
     Filtered {
         last: i64,
     },
@@ -213,7 +213,8 @@ fn keepalive_interval(response: &reqwest::Response) -> Duration {
     }
 }
 
-/// Interprets a frame. Returns `None` for comments and notices that need no action.
+/// Interprets a frame. Returns `None` for comments and notices (the server's messages about the
+/// stream itself) that need no action.
 fn parse_frame(source: &str, frame: Frame) -> Option<StreamPart> {
     match frame {
         Frame::Comment(text) => Comment::parse(&text).map(StreamPart::Comment),

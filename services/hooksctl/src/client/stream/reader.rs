@@ -31,7 +31,7 @@ pub struct ReaderOptions {
     pub source: String,
     /// The events to read. `None` selects all.
     pub filter: Option<Filter>,
-    /// Fetch missed events separately, so that the server does not skip stale ones.
+    /// Whether to fetch missed events separately, so that the server does not skip stale ones.
     pub include_stale: bool,
     /// The origin of the target's URL, for a forwarder that reports its results.
     pub forward_target: Option<String>,
@@ -47,11 +47,12 @@ pub enum StreamItem {
         reason: String,
     },
     Comment(Comment),
-    /// The filter left out the events up to this one.
+    /// The filter left out the events up to the sequence `last`.
     Filtered {
         last: i64,
     },
-    /// The connection is lost. Reported once, while the reader retries until it succeeds.
+    /// The connection was lost, for this reason. It is reported once, and the reader keeps
+    /// reconnecting.
     Lost(String),
     /// The server rejects the request permanently. Nothing follows.
     Stopped(anyhow::Error),
@@ -172,7 +173,7 @@ struct StreamReader {
     options: ReaderOptions,
     position: StartPosition,
     has_connected: bool,
-    /// Whether the loss of the last connection was reported.
+    /// Whether the connection is lost, and the loss has already been reported.
     is_lost: bool,
     sender: mpsc::Sender<QueueEntry>,
     /// One permit for each byte that may still be read ahead.

@@ -47,7 +47,7 @@ async fn check(global: &Global, args: Args) -> Result<()> {
     .await?;
     database::expect_schema(&connection).await?;
 
-    let days = days(&connection, args.source.as_deref()).await?;
+    let days = stored_days(&connection, args.source.as_deref()).await?;
     let total: i64 = days.iter().map(|day| day.events).sum();
     let screen = Screen::with_progress(global.json, total.unsigned_abs());
 
@@ -80,7 +80,7 @@ struct Totals {
     mismatches: u64,
 }
 
-async fn days(connection: &Connection, source: Option<&str>) -> Result<Vec<SourceDay>> {
+async fn stored_days(connection: &Connection, source: Option<&str>) -> Result<Vec<SourceDay>> {
     let mut days: Vec<SourceDay> = connection
         .list(query!(store::DAYS))
         .await

@@ -215,8 +215,8 @@ async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Res
     Ok(())
 }
 
-/// Fails if these keys can't decrypt the stored secrets, which would keep a service from becoming
-/// ready. Failing here makes a hosting platform keep the old container running.
+/// Fails if the encryption keys can't decrypt the stored secrets, which would keep a service from
+/// becoming ready. Failing here makes a hosting platform keep the old container running.
 async fn check_keys(connection: &Connection, keyring: &Keyring, config: &Config) -> Result<()> {
     for needed in [
         NeededSecrets::OfSubscriptions,

@@ -24,7 +24,7 @@ pub(crate) async fn after_restore(global: &Global) -> Result<()> {
     Ok(())
 }
 
-/// Raises the numbers of every source above all that were ever used.
+/// Raises every source's event numbers above any number that may have been used before.
 pub(crate) async fn raise(global: &Global) -> Result<()> {
     let connection = database::connect(ConnectionOptions::service("hooksctl admin")).await?;
     database::expect_schema(&connection).await?;

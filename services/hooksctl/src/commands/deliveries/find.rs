@@ -12,8 +12,8 @@ use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
 use hooks_inspector_api::push::{Delivery, Subscription};
 use hooks_push_api::SubscriptionState;
 
-/// The most filters that are quoted to explain why an event has no delivery.
-const MAX_NAMED: usize = 5;
+/// The maximum number of filters to quote when explaining why an event has no delivery.
+const MAX_QUOTED_FILTERS: usize = 5;
 
 /// What the name of an event or the id of a delivery refers to.
 pub enum DeliveryLookup {
@@ -86,7 +86,7 @@ fn explain_missing(
         Some(name) => format!("{event} has no delivery to {}", printable(name)),
         None => format!("{event} has no deliveries"),
     };
-    for one in excluded.iter().take(MAX_NAMED) {
+    for one in excluded.iter().take(MAX_QUOTED_FILTERS) {
         message += &format!(
             "\n  The filter of {} leaves it out: {}",
             printable(&one.subscription_name),

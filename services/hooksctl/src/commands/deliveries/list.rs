@@ -58,7 +58,7 @@ pub struct Args {
     #[arg(long, conflicts_with = "until")]
     wait: bool,
     #[command(flatten)]
-    window: ListOptions,
+    listing: ListOptions,
 }
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
@@ -69,10 +69,10 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         state,
         error,
         wait,
-        window,
+        listing,
     } = args;
-    let PeriodBounds { from, until } = window.period.bounds()?;
-    let is_narrowed = subscription.is_some() || source.is_some() || window.period.is_given();
+    let PeriodBounds { from, until } = listing.period.bounds()?;
+    let is_narrowed = subscription.is_some() || source.is_some() || listing.period.is_given();
 
     let subscription_id = match &subscription {
         Some(name) => Some(inspector.subscription_id(name).await?),
@@ -85,10 +85,10 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         error,
         from,
         until,
-        limit: Some(window.page_size()),
+        limit: Some(listing.page_size()),
         ..DeliveryQuery::default()
     };
-    let limit = window.limit as usize;
+    let limit = listing.limit as usize;
     let (deliveries, has_more) = if wait {
         wait_for_result(&inspector, &query, limit).await?
     } else {
@@ -148,7 +148,7 @@ async fn wait_for_result(
     }
 }
 
-/// Whether the delivery has ended, or waits again after a failed attempt.
+/// Whether the delivery is finished, or is waiting for a retry after a failed attempt.
 fn has_result(delivery: &Delivery) -> bool {
     if delivery.state == DeliveryState::Pending {
         return last_problem(delivery).is_some();

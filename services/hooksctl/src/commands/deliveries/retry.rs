@@ -77,7 +77,7 @@ pub struct Args {
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     if args.deliveries.is_empty() {
-        let request = request(&inspector, &args).await?;
+        let request = build_request(&inspector, &args).await?;
         args.period.print();
         return retry(global, &inspector, &args, &request).await;
     }
@@ -137,7 +137,7 @@ fn suggest_replay(delivery: &Delivery) -> String {
     with_commands(&text, &[("replay it", &replay)])
 }
 
-/// Shows the plan, asks, queues the deliveries, and reports their first attempts.
+/// Shows how many deliveries match, asks, queues the deliveries, and reports their first attempts.
 async fn retry(
     global: &Global,
     inspector: &Inspector,
@@ -205,7 +205,7 @@ fn subject(args: &Args, count: i64) -> String {
 /// Says why there is nothing to retry.
 ///
 /// If the subscription is stopped, the error advises resuming it, because its waiting deliveries
-/// can't be sent until then.
+/// can't be sent while it is stopped.
 async fn explain_empty(
     inspector: &Inspector,
     request: &BulkRetry,
@@ -236,7 +236,7 @@ async fn explain_empty(
     Ok(CommandError::not_found(message))
 }
 
-async fn request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
+async fn build_request(inspector: &Inspector, args: &Args) -> Result<BulkRetry> {
     let subscription = match &args.subscription {
         Some(name) => Some(inspector.subscription_id(name).await?),
         None => None,
@@ -302,7 +302,7 @@ fn summary(plan: &BulkRetryResult, state: Option<StateFilter>) -> String {
     let mut text = if let Some(oldest) = plan.oldest
         && let Some(newest) = plan.newest
     {
-        format!("{count}, received {}.", period(oldest, newest))
+        format!("{count}, received {}.", describe_period(oldest, newest))
     } else {
         count
     };
@@ -321,7 +321,7 @@ fn summary(plan: &BulkRetryResult, state: Option<StateFilter>) -> String {
 
 /// Says when the events were received. Redirected output gets exact times instead of ages, because
 /// it may be read much later.
-fn period(oldest: Timestamp, newest: Timestamp) -> String {
+fn describe_period(oldest: Timestamp, newest: Timestamp) -> String {
     let describe = |at: Timestamp| {
         if stdout_is_terminal() {
             format!("{} ago", age(at.0))
@@ -337,8 +337,9 @@ fn period(oldest: Timestamp, newest: Timestamp) -> String {
     format!("from {from} to {to}")
 }
 
-/// Queues the `count` deliveries of the plan. A request that times out may have queued some of
-/// them, so it is repeated for as long as the number of remaining deliveries goes down.
+/// Queues the matching deliveries, of which the dry run has found `count`. A request that times out
+/// may have queued some of them, so it is repeated for as long as the number of remaining
+/// deliveries goes down.
 async fn queue(inspector: &Inspector, request: &BulkRetry, count: i64) -> Result<BulkRetryResult> {
     let mut remaining = count;
     loop {

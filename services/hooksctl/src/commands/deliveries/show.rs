@@ -59,7 +59,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         if global.json {
             json_line(&detail)?
         } else {
-            print(&inspector, &detail, &arguments(&args)).await?
+            print(&inspector, &detail, &quoted_arguments(&args)).await?
         }
     }
     Ok(())
@@ -88,7 +88,7 @@ fn needs_explanation(delivery: &Delivery) -> bool {
 }
 
 /// Repeats the user's arguments that name the delivery, for a suggested command.
-fn arguments(args: &Args) -> String {
+fn quoted_arguments(args: &Args) -> String {
     let delivery = quoted(&args.delivery);
     match &args.subscription {
         Some(name) => format!("{delivery} --subscription {}", quoted(name)),

@@ -50,7 +50,7 @@ pub struct CheckResult {
     pub name: &'static str,
     pub state: CheckState,
     pub detail: String,
-    /// What the summary says if all is well.
+    /// The short text for the summary, which is shown if the check's section has no problem.
     pub brief: Option<String>,
     /// A command to suggest to the user.
     pub command: Option<Hint>,

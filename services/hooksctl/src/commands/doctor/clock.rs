@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 
 /// Smaller differences, in seconds, are ignored.
 const WARNING_SECONDS: f64 = 2.0;
-/// At this difference or more, the strictest schemes reject genuine webhooks.
+/// At this difference in seconds or more, the strictest schemes reject genuine webhooks.
 const BAD_SECONDS: f64 = 60.0;
 
 /// Advice for when the database's clock was set back. That delays retries, because each retry is

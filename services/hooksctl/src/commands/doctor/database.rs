@@ -39,7 +39,7 @@ pub(crate) async fn examine(
 
     compare_clock(&connection, report).await?;
     vacuum::examine(&connection, report).await?;
-    listen(config, args, &target, report).await?;
+    check_listen(config, args, &target, report).await?;
 
     let schema = check_schema(&connection).await.map_err(failed)?;
     if !matches!(schema, SchemaState::Fits) {
@@ -49,10 +49,10 @@ pub(crate) async fn examine(
     }
     report.add(CheckResult::good("schema", "fits this build").brief("schema current"))?;
 
-    timeline(&connection, report).await?;
+    check_timeline(&connection, report).await?;
     restore::examine(&connection, report).await?;
-    future_events(&connection, report).await?;
-    lagging_sequences(&connection, report).await?;
+    check_future_events(&connection, report).await?;
+    check_sequences(&connection, report).await?;
 
     examine_relay(&connection, config, report).await
 }
@@ -92,7 +92,7 @@ async fn connect(target: &DatabaseTarget, report: &mut DoctorReport) -> Result<O
     };
 
     let took = duration(started.elapsed().as_secs_f64());
-    server(&connection, &target.describe(), &took, report).await?;
+    check_server(&connection, &target.describe(), &took, report).await?;
     Ok(Some(connection))
 }
 
@@ -103,12 +103,12 @@ async fn examine_relay(
     report: &mut DoctorReport,
 ) -> Result<DatabaseCoverage> {
     if !report.has_inspector_problems() {
-        open_incidents(connection, report).await?;
+        report_open_incidents(connection, report).await?;
     }
 
-    maintenance_warnings(connection, report).await?;
+    report_maintenance(connection, report).await?;
     if let Some(config) = config {
-        retention(connection, config, report).await?;
+        check_retention(connection, config, report).await?;
     }
 
     let obstacles = store_problems(connection).await.map_err(failed)?;
@@ -124,7 +124,7 @@ async fn examine_relay(
 }
 
 /// Checks the server's version and settings. `took` says how long connecting took.
-async fn server(
+async fn check_server(
     connection: &Connection,
     address: &str,
     took: &str,
@@ -195,7 +195,7 @@ async fn compare_clock(connection: &Connection, report: &mut DoctorReport) -> Re
 /// Reports sources that stored an event while the database's clock was ahead.
 ///
 /// The effect lasts, because an event never gets an earlier time than the one before it.
-async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn check_future_events(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
         .rows(query!(store::FUTURE_HEADS))
         .await
@@ -216,7 +216,7 @@ async fn future_events(connection: &Connection, report: &mut DoctorReport) -> Re
 }
 
 /// Reports the open incidents, as a fallback when the inspector's list of problems is unavailable.
-async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn report_open_incidents(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = match connection.rows(query!(store::OPEN_INCIDENTS)).await {
         Ok(rows) => rows,
         // If this is a service's database role, it may not be allowed to read incidents.
@@ -234,7 +234,7 @@ async fn open_incidents(connection: &Connection, report: &mut DoctorReport) -> R
 }
 
 /// Reports what the last run of maintenance could not do.
-async fn maintenance_warnings(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn report_maintenance(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
         .rows(query!(store::MAINTENANCE_WARNINGS))
         .await
@@ -248,7 +248,7 @@ async fn maintenance_warnings(connection: &Connection, report: &mut DoctorReport
 }
 
 /// Warns if a retention in the local hooks.yaml differs from the one that the services use.
-async fn retention(
+async fn check_retention(
     connection: &Connection,
     config: &WholeConfig,
     report: &mut DoctorReport,
@@ -268,7 +268,7 @@ async fn retention(
     }
 }
 
-async fn lagging_sequences(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn check_sequences(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let lagging = sequences::lagging(connection).await?;
     if lagging.is_empty() {
         return Ok(());
@@ -283,7 +283,7 @@ async fn lagging_sequences(connection: &Connection, report: &mut DoctorReport) -
 }
 
 /// Checks that notifications arrive on the connection that the services use for LISTEN.
-async fn listen(
+async fn check_listen(
     config: Option<&WholeConfig>,
     args: &Args,
     target: &DatabaseTarget,
@@ -331,8 +331,9 @@ async fn listen(
     }
 }
 
-/// Checks whether the server was promoted since event numbers were last assigned.
-async fn timeline(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+/// Checks whether the server was promoted since event numbers were last assigned. A promotion
+/// changes PostgreSQL's *timeline* id.
+async fn check_timeline(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let Some(row) = connection
         .row(query!(store::TIMELINE))
         .await

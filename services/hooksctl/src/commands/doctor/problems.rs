@@ -45,7 +45,7 @@ impl ProblemList {
 
     /// Returns a result for each problem, plus a tip if no subscription receives alerts.
     pub fn results(&self) -> Vec<CheckResult> {
-        let mut results = Vec::from_iter(self.problems.iter().map(result));
+        let mut results = Vec::from_iter(self.problems.iter().map(to_check_result));
         match results.last_mut() {
             Some(last) if last.command.is_none() => last.command = Some(hooksctl!("status")),
             Some(_) => {}
@@ -60,7 +60,7 @@ impl ProblemList {
 /// Turns a problem into a check result, which fails the command if the problem needs attention, as
 /// in `status`. Problems of the relay itself come with advice, because they concern the
 /// installation. Other problems are only summarised.
-fn result(problem: &Problem) -> CheckResult {
+fn to_check_result(problem: &Problem) -> CheckResult {
     let state = if problem.needs_attention() {
         CheckState::Bad
     } else {

@@ -28,7 +28,7 @@ pub enum ReportStyle {
 pub struct DoctorReport {
     style: ReportStyle,
     paint: Paint,
-    /// The results of the current section, until the next one begins.
+    /// The results of the current section, which are printed when the next section begins.
     section: Vec<CheckResult>,
     /// The details that [`Self::add_once`] has seen.
     reported: Vec<String>,

@@ -217,7 +217,7 @@ struct ServiceInstance {
     /// Seconds since its last report.
     silent: f64,
     role: Option<String>,
-    /// The role's `connection limit`.
+    /// The `connection limit` of the process's database role.
     role_limit: Option<i64>,
 }
 
@@ -239,7 +239,7 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
         }
     }
     if !alive.is_empty() {
-        let running = brief(&alive);
+        let running = describe_running(&alive);
         report.add(CheckResult::good("running", &running).brief(running))?;
     }
 
@@ -252,7 +252,7 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
         .await
         .map_err(failed)?;
     if let Some(row) = limit {
-        report.add(connections(&alive, row.get("allowed")))?;
+        report.add(check_connections(&alive, row.get("allowed")))?;
         for result in role_limits(&alive) {
             report.add(result)?;
         }
@@ -311,7 +311,7 @@ fn mixed_versions(alive: &[&ServiceInstance]) -> Option<CheckResult> {
 }
 
 /// Warns if the running services may open more connections in total than PostgreSQL allows.
-fn connections(alive: &[&ServiceInstance], allowed: i64) -> CheckResult {
+fn check_connections(alive: &[&ServiceInstance], allowed: i64) -> CheckResult {
     let total: i64 = alive
         .iter()
         .filter_map(|instance| instance.max_connections)
@@ -331,7 +331,7 @@ fn connections(alive: &[&ServiceInstance], allowed: i64) -> CheckResult {
     CheckResult::warning("connections", detail)
 }
 
-/// Reports each role whose processes may open more connections than it allows.
+/// Reports each database role whose processes may open more connections than the role allows.
 fn role_limits(alive: &[&ServiceInstance]) -> Vec<CheckResult> {
     let mut totals = BTreeMap::new();
     for instance in alive {
@@ -357,7 +357,7 @@ fn role_limits(alive: &[&ServiceInstance]) -> Vec<CheckResult> {
 }
 
 /// Returns the name of the check for whether `service` is running.
-fn alive_check(service: &str) -> &'static str {
+fn alive_check_name(service: &str) -> &'static str {
     match service {
         "ingest" => "alive: ingest",
         "subscribe" => "alive: subscribe",
@@ -371,7 +371,7 @@ fn check_service(
     all: &[ServiceInstance],
     alive: &[&ServiceInstance],
 ) -> CheckResult {
-    let name = alive_check(service);
+    let name = alive_check_name(service);
 
     let running = alive.iter().filter(|instance| instance.service == service);
     if running.clone().any(|instance| instance.has_wrong_keys) {
@@ -406,7 +406,7 @@ fn check_service(
 }
 
 /// Lists the running services for the summary: `ingest, subscribe, push-worker, inspector (1.0.0)`.
-fn brief(alive: &[&ServiceInstance]) -> String {
+fn describe_running(alive: &[&ServiceInstance]) -> String {
     let names = ["ingest", "subscribe", "push-worker", "inspector"];
     let running = names
         .into_iter()

@@ -12,10 +12,11 @@ use hooks_core::net::remote::is_loopback;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
-/// Extra time for the network.
+/// How much later than expected an event or a keepalive may arrive, to allow for the network.
 const GRACE: Duration = Duration::from_secs(3);
 /// A connection's silence limit, measured in keepalive intervals. It must match
-/// `MAX_SILENT_INTERVALS` in `client/stream/connection.rs`, because the interval is derived from it.
+/// `MAX_SILENT_INTERVALS` in `client/stream/connection.rs`, because this check derives the interval
+/// from the limit.
 const KEEPALIVES_PER_SILENCE: f64 = 2.5;
 
 /// Opens the stream of a source, and reports whether a proxy delays it.
@@ -73,7 +74,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
     ));
 
     let opened = Instant::now();
-    let first_sequence = match timeout(limit, next_live(&mut link)).await {
+    let first_sequence = match timeout(limit, next_new_event(&mut link)).await {
         Ok(Ok(first_sequence)) => first_sequence,
         Err(_) | Ok(Err(ConnectionEnd::Silent(_))) => {
             return Ok(proxy_buffers(&format!(
@@ -100,7 +101,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
     let newest = endpoint.newest(source).await?;
     let until_newest = async {
         while sequence < newest {
-            sequence = next_live(&mut link).await?.unwrap_or(sequence);
+            sequence = next_new_event(&mut link).await?.unwrap_or(sequence);
         }
         Ok::<_, ConnectionEnd>(())
     };
@@ -120,7 +121,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
 }
 
 /// Waits for the next new event and returns its sequence, or `None` for a keepalive.
-async fn next_live(link: &mut StreamConnection) -> Result<Option<i64>, ConnectionEnd> {
+async fn next_new_event(link: &mut StreamConnection) -> Result<Option<i64>, ConnectionEnd> {
     loop {
         match link.next().await? {
             StreamPart::Message(message) if message.moves_cursor => {

@@ -12,13 +12,13 @@ use hooks_core::query;
 
 /// Checks for each thing that can keep PostgreSQL from vacuuming.
 pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
-    old_transaction(connection, report).await?;
-    prepared_transactions(connection, report).await?;
-    standby_queries(connection, report).await?;
-    replication_slots(connection, report).await
+    check_old_transaction(connection, report).await?;
+    check_prepared_transactions(connection, report).await?;
+    check_standby_queries(connection, report).await?;
+    check_replication_slots(connection, report).await
 }
 
-async fn old_transaction(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn check_old_transaction(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let row = connection
         .row(query!(store::OLD_TRANSACTION))
         .await
@@ -44,7 +44,10 @@ async fn old_transaction(connection: &Connection, report: &mut DoctorReport) -> 
     report.add(CheckResult::warning("old transaction", printable(&detail)))
 }
 
-async fn prepared_transactions(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn check_prepared_transactions(
+    connection: &Connection,
+    report: &mut DoctorReport,
+) -> Result<()> {
     let rows = connection
         .rows(query!(store::OLD_PREPARED_TRANSACTIONS))
         .await
@@ -65,7 +68,7 @@ async fn prepared_transactions(connection: &Connection, report: &mut DoctorRepor
     Ok(())
 }
 
-async fn standby_queries(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn check_standby_queries(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let rows = connection
         .rows(query!(store::OLD_STANDBY_QUERIES))
         .await
@@ -90,7 +93,7 @@ struct ReplicationSlot {
     holds_back_vacuum: bool,
 }
 
-async fn replication_slots(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
+async fn check_replication_slots(connection: &Connection, report: &mut DoctorReport) -> Result<()> {
     let slots: Vec<ReplicationSlot> = connection
         .list(query!(store::OLD_SLOTS))
         .await

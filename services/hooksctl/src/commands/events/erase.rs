@@ -1,6 +1,8 @@
 //! `hooksctl events erase`: erases the content of events.
 
-use super::plan::{COLUMNS, cells, events, rejected_requests, summarize_scan, whole_plan};
+use super::plan::{
+    COLUMNS, cells, describe_event_count, describe_rejected_count, summarize_scan, whole_plan,
+};
 use crate::args::event_name::EventName;
 use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::read_containing;
@@ -16,15 +18,15 @@ use hooks_inspector_api::erasure::{
 };
 use std::cmp::Reverse;
 
-/// How many events the plan shows, unless it is a dry run. With the summary, they fit on one
-/// screen.
+/// How many of the events to erase are listed, unless it is a dry run. With the summary, they fit
+/// on one screen.
 const SHOWN_EVENTS: usize = 15;
-/// How many unreadable events the plan names.
+/// How many events with an unreadable body are listed.
 const SHOWN_UNREADABLE: usize = 5;
 /// An erasure rewrites the search index in blocks of this many events.
 const BLOCK_EVENTS: i64 = 1024;
-/// The most index blocks that one request may rewrite, because a block can hold several megabytes
-/// and the request must end within 30 seconds.
+/// The maximum number of index blocks that one request may rewrite, because a block can hold
+/// several megabytes and the request must end within 30 seconds.
 const MAX_BLOCKS: usize = 50;
 
 /// Erase the content of events, for good
@@ -101,13 +103,13 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     if !plan.rejected_requests.is_empty() {
         done(&format!(
             "deleted {}",
-            rejected_requests(result.deleted_rejected_requests)
+            describe_rejected_count(result.deleted_rejected_requests)
         ));
     }
     Ok(())
 }
 
-/// Lists the events of the plan: all in a dry run, otherwise as many as fit on the screen.
+/// Lists the events that would be erased: all in a dry run, otherwise as many as fit on the screen.
 fn print_events(global: &Global, args: &Args, plan: &ErasurePlan) -> Result<()> {
     let total = plan.events.len();
     let row_count = if args.dry_run {
@@ -127,10 +129,10 @@ fn print_events(global: &Global, args: &Args, plan: &ErasurePlan) -> Result<()> 
 }
 
 fn question(plan: &ErasurePlan) -> String {
-    let events = events(plan.events.len());
+    let events = describe_event_count(plan.events.len());
     let and_rejected = match plan.rejected_requests.len() {
         0 => String::new(),
-        count => format!(" and {}", rejected_requests(count as i64)),
+        count => format!(" and {}", describe_rejected_count(count as i64)),
     };
     format!("Erase {events}{and_rejected}? You cannot undo this.")
 }
@@ -169,7 +171,10 @@ fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
 
     match query.containing {
         Some(_) => summarize_scan(plan, SHOWN_UNREADABLE, "they stay"),
-        None => note(&format!("Found {}.", events(plan.events.len()))),
+        None => note(&format!(
+            "Found {}.",
+            describe_event_count(plan.events.len())
+        )),
     }
 }
 
@@ -180,7 +185,7 @@ async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResul
             format!(
                 "stopped after {} of {}",
                 grouped(total.erased),
-                events(plan.events.len())
+                describe_event_count(plan.events.len())
             )
         })?;
 
@@ -193,8 +198,8 @@ async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResul
 
 /// Divides a plan into requests, with the newest events of each source first.
 ///
-/// The order matters, because erasing an event unblocks the deliveries that wait behind it. Their
-/// events must be erased by then, or a worker could still send them.
+/// The order matters, because erasing an event unblocks the deliveries that wait behind it. The
+/// events of those deliveries must already be erased, or a worker could still send them.
 fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
     let block = |event: &EventKey| (event.source.clone(), event.sequence / BLOCK_EVENTS);
     let mut events: Vec<EventKey> = plan.events.iter().map(PlannedEvent::key).collect();

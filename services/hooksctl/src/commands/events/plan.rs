@@ -12,9 +12,10 @@ use crate::output::{Column, Screen, counted, grouped, note, printable};
 use anyhow::Result;
 use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
 
-/// The most unreadable events that `list` and `export` name, because nobody checks more by hand.
+/// The maximum number of unreadable events that `list` and `export` print, because nobody would
+/// check more by hand. An event is *unreadable* if the inspector could not search its body.
 const MAX_NAMED: usize = 100;
-/// The most events in a plan, which limits its memory to about 100 MB.
+/// The maximum number of events in a plan, which limits its memory to about 100 MB.
 const MAX_PLANNED: usize = 1_000_000;
 
 pub const COLUMNS: [Column; 3] = [
@@ -61,16 +62,16 @@ pub(crate) async fn whole_plan(
         };
         screen.status(format!(
             "searching: found {}{scanned}",
-            events(plan.events.len())
+            describe_event_count(plan.events.len())
         ));
     }
 }
 
-pub fn rejected_requests(count: i64) -> String {
+pub fn describe_rejected_count(count: i64) -> String {
     counted(count, "rejected request")
 }
 
-pub fn events(count: usize) -> String {
+pub fn describe_event_count(count: usize) -> String {
     counted(count as i64, "event")
 }
 
@@ -111,10 +112,10 @@ pub(crate) async fn scan(
     Ok(Some(plan))
 }
 
-/// Prints what a scan has found, and names up to `max_named` unreadable events. `consequence` says
+/// Prints what a scan has found, and lists up to `max_named` unreadable events. `consequence` says
 /// what happens to unreadable events, such as "they are left out".
 pub fn summarize_scan(plan: &ErasurePlan, max_named: usize, consequence: &str) {
-    let matches = events(plan.events.len());
+    let matches = describe_event_count(plan.events.len());
     let unreadable = counted(plan.unreadable.len() as i64, "body");
     note(&format!(
         "Found the text in {matches} of {}. {unreadable} could not be read.",
@@ -139,7 +140,7 @@ pub fn summarize_scan(plan: &ErasurePlan, max_named: usize, consequence: &str) {
         ));
     }
 
-    let rejected = rejected_requests(plan.rejected_requests.len() as i64);
+    let rejected = describe_rejected_count(plan.rejected_requests.len() as i64);
     note(&format!(
         "Found {rejected} with the text, or with a body that could not be read."
     ));

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use url::Url;
 
-/// The longest `--name`, which must leave room for the rest of the file's name.
+/// The maximum length of `--name`, which must leave room for the rest of the file's name.
 const MAX_NAME_BYTES: usize = 64;
 /// How many bytes of the hash of the target's URL make up a listener's default name.
 const LISTENER_HASH_BYTES: usize = 8;
@@ -32,7 +32,7 @@ impl CursorFile {
     /// For the relay that `dev` runs in this folder, it is `.hooks/cursor-<source>@<listener>`:
     /// another folder's relay has the same address, but another database.
     pub fn new(endpoint: &Endpoint, source: &str, listener: &str) -> Result<Self> {
-        let name = format!("{}@{listener}", file_name(source));
+        let name = format!("{}@{listener}", safe_file_name(source));
         if let Some(folder) = DevFolder::find()
             && folder.runs(endpoint.service.name(), &endpoint.base)
         {
@@ -47,7 +47,7 @@ impl CursorFile {
             .port()
             .map(|port| format!(":{port}"))
             .unwrap_or_default();
-        let server = file_name(&format!("{host}{port}"));
+        let server = safe_file_name(&format!("{host}{port}"));
         Ok(Self {
             path: folders::state()?.join(format!("cursor-{server}-{name}")),
         })
@@ -148,14 +148,14 @@ pub fn listener_name(target: &Url) -> String {
 
 /// Parses `--name`, which becomes part of a file's name unchanged.
 pub fn parse_name(text: &str) -> Result<String, FieldError> {
-    if text.is_empty() || text.len() > MAX_NAME_BYTES || file_name(text) != text {
+    if text.is_empty() || text.len() > MAX_NAME_BYTES || safe_file_name(text) != text {
         return Err("must be 1 to 64 letters, digits, `.`, `-` or `_`".into());
     }
     Ok(text.to_owned())
 }
 
 /// Replaces characters that do not belong in a file's name by `_`.
-fn file_name(text: &str) -> String {
+fn safe_file_name(text: &str) -> String {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     text.chars()
         .map(|c| if fits(c) { c } else { '_' })
@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn file_names_have_no_separators() {
-        assert_eq!(file_name("localhost:8081"), "localhost_8081");
-        assert_eq!(file_name("../x"), ".._x");
+        assert_eq!(safe_file_name("localhost:8081"), "localhost_8081");
+        assert_eq!(safe_file_name("../x"), ".._x");
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// How long to trust the relay's answer that an event is not erased. This is short, because an
 /// erasure must take effect within five seconds.
 const VALID_FOR: Duration = Duration::from_secs(4);
-/// How long to wait for that answer.
+/// How long to wait for the relay's answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Asks the relay whether events were erased, and caches its last answer. An answer covers a whole

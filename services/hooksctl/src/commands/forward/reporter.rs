@@ -1,7 +1,7 @@
 //! Reports the results of `forward` to the relay, so that the console can show them (ADR 59).
 //!
-//! Forwarding never waits for this. Results are masked and sent in the background, and dropped if
-//! they pile up or the relay doesn't take them.
+//! Forwarding never waits for this. In the background, the secrets in each result are masked and
+//! the result is sent. Results are discarded if they pile up or the relay doesn't take them.
 
 use crate::client::Endpoint;
 use crate::client::receiver::TargetError;
@@ -20,7 +20,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
-/// How many results can wait to be reported. Further results are dropped.
+/// How many results can wait to be reported. Further results are discarded.
 const MAX_WAITING: usize = 500;
 /// How many bytes of event bodies and responses the waiting results may hold. The stream's reader
 /// has the same limit. Results beyond it are reported without their response.
@@ -42,7 +42,7 @@ pub struct ResultReporter {
     /// reported.
     pub wanted: Option<WantedReports>,
     is_signed: bool,
-    /// Has a permit for each free byte of [`MAX_WAITING_BYTES`].
+    /// One permit for each free byte of [`MAX_WAITING_BYTES`].
     memory: Arc<Semaphore>,
     results: mpsc::Sender<WaitingResult>,
     task: JoinHandle<()>,
@@ -55,7 +55,7 @@ struct WaitingResult {
 }
 
 impl WaitingResult {
-    /// Returns the result with its masked response, or without any if it can't be masked.
+    /// Returns the result with its masked response, or without a response if masking fails.
     async fn mask(self, own_secrets: Arc<[Secret]>) -> ForwardResult {
         let mut result = self.result;
         let Some((response, _memory)) = self.response else {
@@ -132,7 +132,7 @@ impl ResultReporter {
             is_signed: self.is_signed || attempt.is_renewed,
             duration_ms: (attempt.took.as_secs_f64() * 1000.0).round() as i32,
             status: attempt.status().map(i32::from),
-            error: error_of(&attempt.outcome),
+            error: to_forward_error(&attempt.outcome),
             response: None,
         };
         slot.send(WaitingResult { result, response });
@@ -145,7 +145,7 @@ impl ResultReporter {
     }
 }
 
-fn error_of(outcome: &AttemptResult) -> Option<ForwardError> {
+fn to_forward_error(outcome: &AttemptResult) -> Option<ForwardError> {
     Some(match outcome {
         AttemptResult::Delivered(_) | AttemptResult::Rejected(_) => return None,
         AttemptResult::Cancelled => ForwardError::Cancelled,
@@ -188,11 +188,11 @@ async fn batch(
     waiting: &mut mpsc::Receiver<WaitingResult>,
     own_secrets: &Arc<[Secret]>,
 ) -> Vec<ForwardResult> {
-    let most_bytes = |response_bytes: usize| RESULT_BYTES + 6 * response_bytes;
+    let max_json_bytes = |response_bytes: usize| RESULT_BYTES + 6 * response_bytes;
     let bytes_of =
-        |result: &ForwardResult| most_bytes(result.response.as_ref().map_or(0, String::len));
+        |result: &ForwardResult| max_json_bytes(result.response.as_ref().map_or(0, String::len));
     // Leaves room for one more result of any size, and for the target.
-    let limit = MAX_REPORT_BYTES - 2 * most_bytes(MAX_RESPONSE_BYTES);
+    let limit = MAX_REPORT_BYTES - 2 * max_json_bytes(MAX_RESPONSE_BYTES);
 
     let first = first.mask(own_secrets.clone()).await;
     let mut bytes = bytes_of(&first);

@@ -37,11 +37,11 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// How far a run has got, and what has happened to its events.
 #[derive(Debug, Default)]
 pub struct ForwardProgress {
-    /// The last event that is finished. `None` until the first connection.
+    /// The sequence of the last finished event, or `None` until the stream has connected.
     cursor: Option<i64>,
     /// Saves `cursor`, once there is one.
     cursor_writer: Option<CursorWriter>,
-    /// The newest event when the stream last connected.
+    /// The source's newest sequence when the stream last connected.
     newest: i64,
     delivered: u64,
     given_up: u64,
@@ -81,7 +81,7 @@ pub struct ForwardRun {
     pub cursor: CursorFile,
     pub printer: AttemptPrinter,
     pub keyboard: Keyboard,
-    /// None with `--no-report`.
+    /// Reports the results to the relay. It is `None` with `--no-report`.
     pub reporter: Option<ResultReporter>,
     pub source: String,
     /// Selects the events to forward. `None` selects all.
@@ -91,10 +91,10 @@ pub struct ForwardRun {
     pub rule: RetryRule,
     pub exit_on_error: bool,
     pub progress: ForwardProgress,
-    /// Since when the target cannot be reached.
+    /// When the target became unreachable, if it currently is.
     pub unreachable_since: Option<SleepAwareInstant>,
-    /// Set after a long outage of the target. The stream must then restart, so that the server
-    /// skips the events that have become stale.
+    /// Whether the stream must restart after a long outage of the target, so that the server skips
+    /// the events that have become stale.
     pub needs_restart: bool,
 }
 
@@ -223,7 +223,7 @@ impl ForwardRun {
         self.show_status("");
     }
 
-    /// On the first run, says how to get the events that were stored before it.
+    /// On the first run, says how to get the events that were stored earlier.
     async fn earlier_events_hint(&self, newest: i64) -> Option<String> {
         if !self.is_first_run || newest <= 0 {
             return None;

@@ -1,4 +1,6 @@
-//! Remembers the events that were given up, so that they can be sent again.
+//! Remembers the events that `forward` has given up on because the target did not accept them. The
+//! user can send them again by typing `r`, or with a `hooksctl replay` command that `forward`
+//! prints.
 
 use crate::forwarding::AttemptPrinter;
 use crate::forwarding::suggestion::FreshSignature;
@@ -13,10 +15,10 @@ const MAX_EVENTS: usize = 500;
 #[derive(Debug)]
 pub struct UnacceptedEvent {
     pub sequence: i64,
-    /// Set if the event may need a fresh signature.
+    /// How `replay` should sign the event, if it may need a fresh signature.
     pub signature: Option<FreshSignature>,
-    /// Whether the suggested `replay` command is printed only at the end of the run. Until then,
-    /// the user can type `r` to send the event again.
+    /// Whether the `replay` command for this event is printed only at the end of the run, because
+    /// the user can type `r` to send it again while `forward` runs.
     pub is_command_deferred: bool,
 }
 
@@ -27,7 +29,7 @@ impl UnacceptedEvent {
     }
 }
 
-/// The events that were given up, in the order of their last failure.
+/// The events that `forward` has given up on, in the order of their last failure.
 #[derive(Debug, Default)]
 pub struct UnacceptedEvents {
     events: VecDeque<UnacceptedEvent>,

@@ -11,8 +11,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// The longest search. It is sent in a URL, where escaping can triple it, and proxies accept 8 KiB
-/// by default.
+/// The maximum length of a search. It is sent in a URL, where escaping can triple it, and proxies
+/// accept 8 KiB by default.
 const MAX_SEARCH_BYTES: usize = 2048;
 /// The arguments for which 0 counts as "not given". For others, such as `after`, 0 is a real value.
 const COUNTED_FROM_ONE: [&str; 3] = ["before", "limit", "id"];

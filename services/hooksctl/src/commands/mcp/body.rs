@@ -10,11 +10,11 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::HashMap;
 
-/// The longest excerpt of text, about 4,000 tokens. Most webhooks fit.
+/// The maximum length of a text excerpt, about 4,000 tokens. Most webhooks fit.
 const MAX_TEXT_BYTES: usize = 16 << 10;
-/// The longest excerpt of binary data. In base64, it takes [`MAX_TEXT_BYTES`].
+/// The maximum length of a binary excerpt. In base64, it takes [`MAX_TEXT_BYTES`].
 const MAX_BINARY_BYTES: usize = MAX_TEXT_BYTES / 4 * 3;
-/// The most steps of a JSON Pointer. Each step parses its part of the body again.
+/// The maximum number of steps in a JSON Pointer. Each step parses its part of the body again.
 const MAX_POINTER_STEPS: usize = 32;
 
 /// How an excerpt represents the bytes of the body.

@@ -20,7 +20,8 @@ use server::McpServer;
 use std::path::PathBuf;
 use tokio::sync::Semaphore;
 
-/// The most concurrent calls of `wait_for_event`. Each polls the relay four times per second.
+/// The maximum number of concurrent calls of `wait_for_event`. Each polls the relay four times per
+/// second.
 const MAX_WAITS: usize = 16;
 
 /// Let coding agents wait for, read and replay events

@@ -14,10 +14,10 @@ use rmcp::{ErrorData, RoleServer, ServerHandler};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
-/// The most concurrent requests. It is twice the limit for `wait_for_event`, so that waiting calls
-/// cannot block other tools.
+/// The maximum number of concurrent requests. It is twice the limit for `wait_for_event`, so that
+/// waiting calls cannot block other tools.
 const MAX_REQUESTS: usize = 2 * super::MAX_WAITS;
-/// The longest error message. An error can quote an argument of any length.
+/// The maximum length of an error message. An error can quote an argument of any length.
 const MAX_ERROR_BYTES: usize = 2000;
 
 /// Responds to the requests of one MCP client.
@@ -98,7 +98,7 @@ impl ServerHandler for McpServer {
         let work = (tool.call)(&self.context, call.arguments.unwrap_or_default());
         let result = match self.run(&request, work).await {
             Ok(result) => CallToolResult::structured(result),
-            Err(error) => CallToolResult::error(vec![ContentBlock::text(message(&error))]),
+            Err(error) => CallToolResult::error(vec![ContentBlock::text(error_message(&error))]),
         };
         Ok(result.into())
     }
@@ -121,7 +121,7 @@ fn instructions() -> String {
 }
 
 /// Returns the message that a command would print, without colours.
-fn message(error: &anyhow::Error) -> String {
+fn error_message(error: &anyhow::Error) -> String {
     shortened(
         &console::strip_ansi_codes(&format!("{error:#}")),
         MAX_ERROR_BYTES,

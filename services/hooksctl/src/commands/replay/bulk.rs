@@ -20,8 +20,8 @@ use serde_json::json;
 /// What a user sees after Ctrl-C, while a request that queues events is in progress.
 const FINISHING: &str = "Waiting for the open request. Press Ctrl-C again to quit now.";
 
-/// The most ranges of event numbers in one request. That is enough to fill a batch, and keeps the
-/// request within the inspector's limit of 64 KiB.
+/// The maximum number of ranges of event numbers in one request. That is enough to fill a batch,
+/// and keeps the request within the inspector's limit of 64 KiB.
 const MAX_RANGES: usize = 2 * BATCH_EVENTS;
 
 /// Requests the batches of a replay one after another, and tracks which events remain.
@@ -114,10 +114,10 @@ impl<'a> SubscriptionReplay<'a> {
         let result = self.queue_all(&screen).await;
         screen.clear();
 
-        let queued = plan::events(self.totals.queued.into());
+        let queued = plan::describe_event_count(self.totals.queued.into());
         if !global.json {
             let source = &self.args.selection.source;
-            let subject = format!("{queued} of {source} to {}", self.args.names());
+            let subject = format!("{queued} of {source} to {}", self.args.subscription_names());
             self.results
                 .print(self.inspector, &subject, result.is_ok())
                 .await;
@@ -157,7 +157,7 @@ impl<'a> SubscriptionReplay<'a> {
         }
 
         if totals.filtered_out > 0 {
-            let excluded = plan::events(totals.filtered_out.into());
+            let excluded = plan::describe_event_count(totals.filtered_out.into());
             note(&format!("A subscription's filter left out {excluded}."));
         }
         if let Some(text) = totals.left_alone() {

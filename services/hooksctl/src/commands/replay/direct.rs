@@ -111,7 +111,8 @@ struct UrlReplay {
     not_accepted: Ranges,
     /// The event that is being sent.
     current: Option<i64>,
-    /// Set if an event that was not delivered may need a fresh signature.
+    /// How the suggested `replay` command should sign, if an undelivered event may need a fresh
+    /// signature.
     signature: Option<FreshSignature>,
 }
 

@@ -135,7 +135,7 @@ impl Args {
     }
 
     /// The names given with `--subscription`, formatted for a message.
-    fn names(&self) -> String {
+    fn subscription_names(&self) -> String {
         if self.subscription == ["all"] {
             return "all matching subscriptions".to_owned();
         }

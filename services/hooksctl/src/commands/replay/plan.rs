@@ -13,7 +13,7 @@ use serde_json::json;
 use std::collections::HashMap;
 
 /// A suggested retry names at most this many events.
-const MAX_NAMED: u64 = 10;
+const MAX_NAMED_EVENTS: u64 = 10;
 
 /// The events that a replay will send. Events that arrive while the user decides are not included.
 #[derive(Default)]
@@ -53,7 +53,7 @@ impl ReplayPlan {
             };
 
             let name = quoted(&printable(&recipient.settings.name));
-            let retry = if unfinished.count() <= MAX_NAMED {
+            let retry = if unfinished.count() <= MAX_NAMED_EVENTS {
                 let events = unfinished
                     .numbers()
                     .map(|number| format!("{source}/{number}"));
@@ -82,7 +82,7 @@ impl ReplayPlan {
     fn summary(&self, args: &Args) -> String {
         let mut text = format!(
             "{} of {}",
-            events(self.events.count() as i64),
+            describe_event_count(self.events.count() as i64),
             args.selection.source
         );
 
@@ -90,19 +90,19 @@ impl ReplayPlan {
             text += " to the listeners";
         }
         if !args.subscription.is_empty() {
-            text += &format!(" to {}", args.names());
+            text += &format!(" to {}", args.subscription_names());
         }
 
         if self.totals.filtered_out > 0 {
             text += &format!(
                 "\nA subscription's filter leaves out {}.",
-                events(self.totals.filtered_out.into())
+                describe_event_count(self.totals.filtered_out.into())
             );
         }
         if self.totals.ignored_filter > 0 {
             text += &format!(
                 "\nThis sends {} that the filter excludes.",
-                events(self.totals.ignored_filter.into())
+                describe_event_count(self.totals.ignored_filter.into())
             );
         }
         if let Some(sentence) = self.totals.left_alone() {
@@ -113,6 +113,6 @@ impl ReplayPlan {
     }
 }
 
-pub fn events(count: i64) -> String {
+pub fn describe_event_count(count: i64) -> String {
     counted(count, "event")
 }

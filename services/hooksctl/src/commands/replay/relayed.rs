@@ -21,7 +21,7 @@ const OLD_SIGNATURE_WARNING: &str = "The provider's signature is not renewed and
 
 pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Result<()> {
     let inspector = global.inspector()?;
-    let numbers = numbers(&inspector, &args.selection.source, &scope).await?;
+    let numbers = candidate_numbers(&inspector, &args.selection.source, &scope).await?;
     if args.listeners {
         return listeners::run(global, &inspector, args, &scope, numbers).await;
     }
@@ -66,7 +66,11 @@ pub(crate) async fn run(global: &Global, args: &Args, scope: ReplayScope) -> Res
 }
 
 /// Returns the numbers of the candidate events, which the period, search and state narrow down.
-async fn numbers(inspector: &Inspector, source: &str, scope: &ReplayScope) -> Result<Ranges> {
+async fn candidate_numbers(
+    inspector: &Inspector,
+    source: &str,
+    scope: &ReplayScope,
+) -> Result<Ranges> {
     let provider_id = match scope {
         ReplayScope::Events(events) => return Ok(events.clone()),
         ReplayScope::Query(query) => &query.provider_id,
@@ -147,7 +151,8 @@ async fn recipients(
     Ok(recipients)
 }
 
-/// Warns about each recipient that has another source or `debounce`, or that gets old signatures.
+/// Warns about each recipient that belongs to another source, uses `debounce`, or would get the
+/// provider's old signatures.
 async fn warn_about_recipients(inspector: &Inspector, source: &str, recipients: &[Subscription]) {
     // Ignore a failed lookup of the source, because a deleted source's events can be replayed too.
     let has_expiring_signatures = recipients.iter().any(keeps_old_signatures)
@@ -182,7 +187,7 @@ fn keeps_old_signatures(subscription: &Subscription) -> bool {
 fn all_filtered_out(count: i64, args: &Args) -> CommandError {
     let mut message = format!(
         "nothing was sent: the filter left out {}",
-        plan::events(count)
+        plan::describe_event_count(count)
     );
     if role::may_be_admin() {
         message += if args.subscription == ["all"] {

@@ -165,7 +165,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     endpoint.expect_same_relay()?;
     crate::output::profile::announce();
 
-    let definition = find(global, &args).await?;
+    let definition = find_definition(global, &args).await?;
     let signing = signing::compile(&definition)?;
     let secret_is_from_file =
         matches!(definition.origin, DefinitionOrigin::File(_)) && args.secret_file.is_none();
@@ -242,7 +242,7 @@ fn post_request(target: &TargetUrl, headers: &BTreeMap<String, String>, body: Ve
 }
 
 /// Finds the source's definition, with the secret to sign with.
-async fn find(global: &Global, args: &Args) -> Result<Definition> {
+async fn find_definition(global: &Global, args: &Args) -> Result<Definition> {
     let Args { config, source, .. } = args;
     let Some(file) = &args.secret_file else {
         let alternative = hooksctl!("send {source} --secret-file FILE");
@@ -292,7 +292,7 @@ fn report(
         .and_then(|text| text.parse::<i64>().ok());
     let sequence = match sequence {
         Some(sequence) if response.is_success() => sequence,
-        _ => return Err(rejection(endpoint, event, response).into()),
+        _ => return Err(explain_rejection(endpoint, event, response).into()),
     };
 
     if global.json {
@@ -326,14 +326,19 @@ fn report(
         size(event.bytes)
     ))?;
 
-    match page(global, endpoint, source, sequence) {
+    match event_page_url(global, endpoint, source, sequence) {
         Some(page) if args.count == 1 => line(&format!("  {page}")),
         _ => Ok(()),
     }
 }
 
 /// Returns the URL of an event's page in the console, if hooksctl knows this relay's inspector.
-fn page(global: &Global, ingest: &Endpoint, source: &str, sequence: i64) -> Option<url::Url> {
+fn event_page_url(
+    global: &Global,
+    ingest: &Endpoint,
+    source: &str,
+    sequence: i64,
+) -> Option<url::Url> {
     let is_dev =
         DevFolder::find().is_some_and(|folder| folder.runs(ingest.service.name(), &ingest.base));
     let is_saved = global.saved_profile.is_some() && global.ingest.is_none();
@@ -351,7 +356,7 @@ fn page(global: &Global, ingest: &Endpoint, source: &str, sequence: i64) -> Opti
 }
 
 /// Explains why ingest has not stored the event.
-fn rejection(
+fn explain_rejection(
     endpoint: &Endpoint,
     event: &TestEvent<'_>,
     response: &TargetResponse,

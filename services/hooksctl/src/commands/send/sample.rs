@@ -1,7 +1,7 @@
 //! Sample events, from the files in `services/hooksctl/samples`.
 //!
-//! To add a provider, write `samples/PRESET.json` with the fields of [`SampleTemplate`] and list it in
-//! [`FILES`]. Texts in the file can contain these placeholders:
+//! To add a provider, write `samples/PRESET.json` with the fields of [`SampleTemplate`] and list it
+//! in [`FILES`]. Texts in the file can contain these placeholders:
 //!
 //! | placeholder | value |
 //! |---|---|
@@ -114,7 +114,7 @@ pub fn missing_provider(preset: &str) -> Option<&'static str> {
     Some(preset.title)
 }
 
-/// Returns the sample file of a preset, or that of a preset with the same events.
+/// Returns a preset's sample file, which may belong to another preset with the same events.
 fn file(preset: &str) -> Option<&'static str> {
     let name = match preset {
         // These presets differ only in their signature.

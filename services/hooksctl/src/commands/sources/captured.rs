@@ -17,7 +17,7 @@ use time::OffsetDateTime;
 
 #[derive(Debug, clap::Args)]
 pub struct SourceArg {
-    /// Source
+    /// Source whose secret to print
     source: String,
 }
 
@@ -41,7 +41,7 @@ pub(crate) async fn accept_secret(global: &Global, source: &str) -> Result<()> {
     Ok(())
 }
 
-/// Prints the secret, once. Some providers want it pasted back.
+/// Prints the secret, once, because some providers ask the user to paste it into their settings.
 pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<()> {
     let keyring = database::keyring()?;
     let connection = connection().await?;

@@ -53,7 +53,7 @@ pub struct AddArgs {
 }
 
 impl AddArgs {
-    /// The value of `--verifier`, or else the preset after which the source is named.
+    /// The value of `--verifier`, or else the preset that has the same name as the source.
     fn verifier(&self) -> Result<&str, CommandError> {
         if let Some(verifier) = &self.verifier {
             return Ok(verifier);
@@ -229,7 +229,8 @@ pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<(
     // A generated secret is printed first, so that a later error cannot lose it.
     report::print(global, &result, "Set the secret of", &details)?;
 
-    // Cancel only after replacing the secret, because more forged events could arrive until then.
+    // Cancel only after replacing the secret, because forged events can arrive as long as the old
+    // secret is valid.
     if should_cancel {
         let cancel = cancel_command();
         let problem =

@@ -131,7 +131,7 @@ async fn list(global: &Global, args: &ListArgs) -> Result<()> {
 
 /// Reads the problems of all sources, and fails if the token may see only some.
 ///
-/// The database lists every source, so those that the token cannot see would look healthy.
+/// The database lists every source, so the sources that the token cannot see would look healthy.
 async fn problems_of_all_sources(global: &Global) -> Result<Vec<Problem>> {
     let problems = global
         .inspector()?

@@ -77,7 +77,7 @@ async fn request_recovery(global: &Global, args: &RecoverArgs) -> Result<Recover
     }
     Period::since(args.since).print();
 
-    // Rounded up, because the start is included.
+    // Round up, because the time of `--since` itself is part of the range.
     let since_seconds = u32::try_from(seconds + 1).unwrap_or(u32::MAX);
     let request = RecoveryRequest {
         since_seconds,
@@ -102,7 +102,7 @@ async fn request_from_inspector(
         .await?
         .request_id;
 
-    if let Some(result) = wait(&id, async || inspector.recovery(source).await).await? {
+    if let Some(result) = wait_for_result(&id, async || inspector.recovery(source).await).await? {
         return Ok(result);
     }
 
@@ -129,7 +129,7 @@ async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<R
 
     let id = receipt.request_id;
     let read_state = async || recovery::state(&db, source).await.map_err(database::failed);
-    if let Some(result) = wait(&id, read_state).await? {
+    if let Some(result) = wait_for_result(&id, read_state).await? {
         return Ok(result);
     }
 
@@ -151,7 +151,7 @@ fn unnoticed_message(source: &str) -> String {
 
 /// Polls for the result of the request with this id. Returns `None` if ingest does not start the
 /// run.
-async fn wait(
+async fn wait_for_result(
     id: &str,
     read_state: impl AsyncFn() -> Result<Recovery>,
 ) -> Result<Option<RecoveryReport>> {

@@ -179,7 +179,8 @@ pub fn next_step(global: &Global, source: &Source) -> Option<String> {
 
 /// The command that sends a test event from here.
 ///
-/// Outside the folder of `dev`, hooksctl may know neither the secret nor the address of ingest.
+/// Unless `dev` runs in this folder, hooksctl may know neither the secret nor the address of
+/// ingest.
 fn send_command(global: &Global, source: &Source) -> Hint {
     let mut arguments = source.name.clone();
     if !can_read_secrets() {

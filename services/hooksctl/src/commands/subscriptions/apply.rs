@@ -123,8 +123,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     Ok(())
 }
 
-/// Whether the entry has a secret that the plan ignores, because it does not create the
-/// subscription.
+/// Whether the file gives a secret that `apply` ignores, because the subscription already exists.
 fn has_unused_secret(entry: &Declaration, plan: &[PlanStep]) -> bool {
     if entry.desired.secret.is_none() {
         return false;
@@ -139,7 +138,7 @@ fn has_unused_secret(entry: &Declaration, plan: &[PlanStep]) -> bool {
     !is_created
 }
 
-/// Reads and validates the declared subscriptions, expanding their variables and included files.
+/// Reads and validates the subscriptions in the file, expanding their variables and included files.
 async fn read_subscriptions(
     file: &Path,
     config: &WholeConfig,
@@ -223,8 +222,8 @@ async fn content_errors(runner: &Runner, new: &NewSubscription) -> Vec<FieldErro
     let field = |key: &str| format!("push.subscriptions.{}.{key}", new.settings.name);
     let mut errors = Vec::new();
 
-    // Only the inspector has a private key that is `***` here, so it checks such TLS settings
-    // itself, in its dry run of the update.
+    // A private key of `***` stands for the stored key, which only the inspector has. So the
+    // inspector checks such TLS settings, in its dry run of the update.
     if let Some(tls) = &new.settings.tls
         && !tls.key.as_ref().is_some_and(|key| key.is_mask())
     {
@@ -256,7 +255,7 @@ fn print_step(colour: Colour, sign: &str, text: &str) -> Result<()> {
     labelled(&label, text)
 }
 
-/// Prints one step of the plan.
+/// Prints one of the planned changes.
 fn show(global: &Global, step: &PlanStep) -> Result<()> {
     if global.json {
         return json_line(step);
@@ -379,8 +378,8 @@ async fn apply(global: &Global, inspector: &Inspector, step: &PlanStep) -> Resul
 
 /// Replaces a subscription with one of the same name.
 ///
-/// The old one is deleted only when the new one exists. Names are unique, so the new one has a
-/// temporary name until then.
+/// The old subscription is deleted only when the new one exists. Names are unique, so the new
+/// subscription has a temporary name while both exist.
 async fn replace(
     global: &Global,
     inspector: &Inspector,

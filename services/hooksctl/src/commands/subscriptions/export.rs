@@ -1,7 +1,7 @@
 //! `hooksctl subscriptions export`: prints the subscriptions in the form that `subscriptions apply`
 //! reads.
 
-use super::masks::{UrlPaths, mask_secrets, members};
+use super::masks::{UrlPaths, mask_secrets, settings_as_json};
 use crate::args::Global;
 use crate::error::CommandError;
 use crate::output::fields::json_line;
@@ -67,9 +67,9 @@ fn entry(subscription: &Subscription, url_paths: UrlPaths) -> Result<Value> {
         printable(&settings.name)
     );
 
-    let defaults = members(&SubscriptionSettings::default())?;
+    let defaults = settings_as_json(&SubscriptionSettings::default())?;
     let mut entry = json!({"source": source});
-    for (name, value) in members(&mask_secrets(settings, url_paths))? {
+    for (name, value) in settings_as_json(&mask_secrets(settings, url_paths))? {
         match name.as_str() {
             // The name is the key of the entry.
             "name" => {}

@@ -105,6 +105,6 @@ pub fn restore_masked(
 ///
 /// They are serialized to a string and parsed again, because `to_value` would widen an `f32` rate
 /// of 0.1 to 0.10000000149.
-pub fn members(settings: &SubscriptionSettings) -> Result<Map<String, Value>> {
+pub fn settings_as_json(settings: &SubscriptionSettings) -> Result<Map<String, Value>> {
     Ok(serde_json::from_str(&serde_json::to_string(settings)?)?)
 }

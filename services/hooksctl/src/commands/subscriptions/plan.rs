@@ -1,7 +1,10 @@
 //! Plans `subscriptions apply`: compares the subscriptions that hooks.yaml declares with those that
 //! exist, and lists the changes to make.
+//!
+//! `***` stands for a secret. It hides the value in output, and in hooks.yaml it means "keep the
+//! stored value".
 
-use super::masks::{UrlPaths, hidden_url, mask_secrets, members, restore_masked};
+use super::masks::{UrlPaths, hidden_url, mask_secrets, restore_masked, settings_as_json};
 use crate::client::Inspector;
 use crate::output::hooksctl;
 use crate::whole_config::WholeConfig;
@@ -36,12 +39,15 @@ impl Declaration {
             .and_then(|all| all[&settings.name]["url"].as_str())
             .unwrap_or(MASK);
 
-        let is_unmasked = settings.url == desired.settings.url;
-        let is_only_variable = !url_in_file.contains(['/', '?']);
-        if is_unmasked || is_only_variable {
+        // `settings.url` is now `https://host/***` if its path had to be hidden. That is shown
+        // only if the file spells out the host, because a variable's value may be secret.
+        let has_no_hidden_path = settings.url == desired.settings.url;
+        let has_no_path_in_file = !url_in_file.contains(['/', '?']);
+        if has_no_hidden_path || has_no_path_in_file {
+            // The file's own text, such as `${SHOP_URL}`, is safe to show.
             url_in_file.clone_into(&mut settings.url);
         } else if !url_in_file.starts_with(settings.url.trim_end_matches(MASK)) {
-            // The host is from a variable, and the path may be secret.
+            // The host is from a variable and the path may be secret, so hide the whole URL.
             MASK.clone_into(&mut settings.url);
         }
 
@@ -94,17 +100,17 @@ pub enum PlanStep {
     },
 }
 
-/// Returns the steps that turn the existing subscriptions into the declared ones. The deletions of
+/// Returns the steps that turn the existing subscriptions into those in the file. The deletions of
 /// `--prune` come last, so that they don't happen if an earlier step fails.
 pub(crate) async fn plan(
     inspector: &Inspector,
-    declared: &[Declaration],
+    declarations: &[Declaration],
     prune: bool,
 ) -> Result<Vec<PlanStep>> {
     let existing = inspector.subscriptions(None).await?;
     let mut steps = Vec::new();
 
-    for entry in declared {
+    for entry in declarations {
         let name = entry.name();
         let current = existing
             .iter()
@@ -117,12 +123,13 @@ pub(crate) async fn plan(
 
     for subscription in existing {
         let name = subscription.settings.name;
-        let is_in_file = declared.iter().any(|entry| entry.name() == name);
+        let is_in_file = declarations.iter().any(|entry| entry.name() == name);
         if !is_in_file {
+            let is_created_by_apply = subscription.declared;
             steps.push(PlanStep::Undeclared {
                 id: subscription.id,
                 name,
-                delete: prune && subscription.declared,
+                delete: prune && is_created_by_apply,
             });
         }
     }
@@ -142,7 +149,7 @@ async fn step(
         return update(inspector, entry, current).await;
     }
 
-    // A new subscription has no stored value for `***` to keep, so reject masks before any change.
+    // A new subscription has no stored value for `***` to keep, so reject `***` before any change.
     restore_masked(
         entry.desired.settings.clone(),
         &SubscriptionSettings::default(),
@@ -150,6 +157,7 @@ async fn step(
 
     let subscription = Box::new(entry.clone());
     Ok(Some(match current {
+        // `declared` says whether `apply` has created the subscription.
         Some(current) if !current.declared => bail!(
             "a subscription with this name has another source, and `apply` has not created it: \
              use another name, or delete it with `{}`",
@@ -188,8 +196,8 @@ async fn update(
         url: hidden_url(&current.settings.url),
         ..mask_secrets(&current.settings, UrlPaths::Hide)
     };
-    let mut old = members(&old_settings)?;
-    let mut patch = members(&entry.without_secrets.settings)?;
+    let mut old = settings_as_json(&old_settings)?;
+    let mut patch = settings_as_json(&entry.without_secrets.settings)?;
     for values in [&mut old, &mut patch] {
         values.retain(|setting, _| dry_run.changed.contains(setting));
     }

@@ -26,7 +26,7 @@ use serde::Serialize;
 /// `subscriptions show` leaves out "Longest wait" below this value, because short waits are normal.
 const MIN_NOTABLE_WAIT_SECONDS: f64 = 60.0;
 
-/// How many blocked keys `subscriptions show` names. More would bury the errors.
+/// How many blocked ordering keys `subscriptions show` lists. More would bury the errors.
 const MAX_BLOCKED_KEYS: usize = 5;
 
 /// The positions of the two columns that are left out if no subscription has a value for them.
@@ -194,7 +194,7 @@ fn describe_encrypted(subscription: &Subscription, setting: EncryptedSetting) ->
         EncryptedSetting::OAuth2 => oauth2
             .as_ref()
             .map(|client| format!("{} at {}", client.client_id, client.token_url)),
-        EncryptedSetting::Tls => tls.as_ref().map(certificates),
+        EncryptedSetting::Tls => tls.as_ref().map(describe_certificates),
         EncryptedSetting::Transform => transform.as_ref().map(|script| {
             format!(
                 "JavaScript, {}",
@@ -207,7 +207,7 @@ fn describe_encrypted(subscription: &Subscription, setting: EncryptedSetting) ->
     printable(details.as_deref().unwrap_or("set"))
 }
 
-fn certificates(tls: &Tls) -> String {
+fn describe_certificates(tls: &Tls) -> String {
     let certificates = [
         ("CA certificate", &tls.ca),
         ("client certificate", &tls.cert),

@@ -44,7 +44,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let id = inspector.subscription_id(&args.subscription).await?;
     let test_id = inspector.start_test(&id).await?;
-    let result = unless_interrupted(wait(&inspector, &id, &test_id)).await?;
+    let result = unless_interrupted(wait_for_result(&inspector, &id, &test_id)).await?;
 
     let TestResult { test, note, .. } = &result;
     // The receiver may have rejected the test only because it lacks the provider's signature. That
@@ -107,7 +107,7 @@ fn print_result(subscription: &str, result: &TestResult, mark: Mark) -> Result<(
 }
 
 /// Polls until the test has finished.
-async fn wait(
+async fn wait_for_result(
     inspector: &Inspector,
     subscription: &SubscriptionId,
     test_id: &str,

@@ -88,7 +88,7 @@ pub struct RevokeArgs {
 
 pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
-        Command::Add(args) => add(global, &request(args)?).await,
+        Command::Add(args) => add(global, &build_request(args)?).await,
         Command::List(args) => list(global, args).await,
         Command::Show { id } => show(global, id).await,
         Command::Revoke(args) => revoke(global, args.id).await,
@@ -101,7 +101,7 @@ fn in_database() -> bool {
 
 /// Builds the request and validates it by the inspector's rules, so that those rules also apply
 /// when the token is written directly to the database.
-fn request(args: AddArgs) -> Result<NewToken> {
+fn build_request(args: AddArgs) -> Result<NewToken> {
     let uses_api = args
         .scopes
         .iter()

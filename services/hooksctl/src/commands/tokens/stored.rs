@@ -100,7 +100,7 @@ pub(crate) async fn create(request: &NewToken) -> Result<CreatedToken> {
     })
 }
 
-/// Lists the tokens, newest first. Inactive ones are those that are revoked or expired.
+/// Lists the tokens, newest first. `include_inactive` adds the revoked and expired ones.
 pub(crate) async fn list(include_inactive: bool) -> Result<Vec<Token>> {
     open()
         .await?

@@ -214,7 +214,7 @@ async fn update(global: &Global, inspector: &Inspector, args: UpdateArgs) -> Res
         print(global, &result.user)?
     }
     warn_of_credential_in_body(&result.credential_in_body);
-    list_unowned(&result.unowned_tokens);
+    warn_of_unowned_tokens(&result.unowned_tokens);
     Ok(())
 }
 
@@ -233,12 +233,12 @@ async fn deactivate(global: &Global, inspector: &Inspector, args: DeactivateArgs
     done(&format!(
         "{email} is deactivated; {sessions} sessions and {tokens} tokens have ended"
     ));
-    list_unowned(&result.unowned_tokens);
+    warn_of_unowned_tokens(&result.unowned_tokens);
     Ok(())
 }
 
 /// Lists the ownerless tokens that a demoted or deactivated user created, because they stay valid.
-fn list_unowned(tokens: &[Token]) {
+fn warn_of_unowned_tokens(tokens: &[Token]) {
     if !tokens.is_empty() {
         note(
             "They created these tokens, which have no owner and keep their rights. Revoke those \

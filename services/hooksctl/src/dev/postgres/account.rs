@@ -1,5 +1,5 @@
-//! Chooses the account that runs the server: the current user, but never root, because postgres
-//! refuses that.
+//! Chooses the system account that runs PostgreSQL. This is the current user, unless that is root,
+//! because PostgreSQL refuses to run as root.
 
 use crate::error::CommandError;
 use anyhow::Result;

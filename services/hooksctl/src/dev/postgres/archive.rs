@@ -1,4 +1,4 @@
-//! Unpacks a downloaded build.
+//! Unpacks a downloaded build of PostgreSQL.
 
 use super::builds::{Build, PackageManager};
 use anyhow::{Context, Result, ensure};

@@ -6,7 +6,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// If this is set, `dev` looks only in that folder.
+/// The environment variable that names the only folder in which `dev` looks for PostgreSQL.
 pub const VARIABLE: &str = "HOOKS_PG_BINDIR";
 /// The oldest version that the schema supports.
 const MIN_MAJOR_VERSION: u32 = 15;
@@ -144,11 +144,11 @@ fn major(text: &str) -> Option<u32> {
 #[derive(Debug, Default, thiserror::Error)]
 #[error("{}{}", self.summary(), self.solutions())]
 pub struct PostgresMissing {
-    /// The version that created the existing data.
+    /// The major version that created the existing data, if there is any.
     required_major: Option<u32>,
     /// Installed versions that `dev` cannot use.
     unusable_versions: Vec<u32>,
-    /// Set if a download would help.
+    /// How the user can get a download. `None` if downloading is no solution.
     download: Option<DownloadAdvice>,
 }
 

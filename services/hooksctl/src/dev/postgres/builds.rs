@@ -23,7 +23,7 @@ impl PackageManager {
     /// The package managers whose builds have `pg_basebackup` and the other tools.
     pub const WITH_TOOLS: &[Self] = &[Self::Conda, Self::Pip];
 
-    /// The name by which users know it.
+    /// The name to show in messages.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Conda => "conda",
@@ -32,7 +32,7 @@ impl PackageManager {
         }
     }
 
-    /// The names of its program.
+    /// The programs to look for on the PATH, in order of preference.
     pub const fn programs(self) -> &'static [&'static str] {
         match self {
             Self::Conda => &["micromamba", "mamba", "conda"],
@@ -41,7 +41,7 @@ impl PackageManager {
         }
     }
 
-    /// The folder of PostgreSQL's programs in its packages.
+    /// The folder with PostgreSQL's programs, relative to a finished download.
     pub const fn bin(self) -> &'static str {
         match self {
             Self::Conda => "finished/bin",

@@ -37,7 +37,7 @@ const DATABASE: &str = "hooks";
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How many ports to try if other programs keep taking them.
+/// The maximum number of ports to try, in case other programs keep taking them.
 const MAX_LAUNCH_ATTEMPTS: usize = 5;
 /// The range from which [`usual_port`] chooses. It lies below the ports that systems assign to
 /// outgoing connections.
@@ -99,7 +99,7 @@ impl Cluster {
         self.port
     }
 
-    /// The connection string of a role: `postgres`, or a name without the prefix `hooks_`.
+    /// Returns a role's database URL. `role` is `postgres`, or a name without the prefix `hooks_`.
     pub fn url(&self, role: &str) -> Result<Secret> {
         self.url_for(role, DATABASE)
     }

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 const LOCK: &str = "lock";
 /// Prefix for the names of unfinished downloads.
 const UNFINISHED: &str = "unfinished-";
-/// How often to try the lock.
+/// How often to try the lock while another `dev` holds it.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Whether PostgreSQL may be downloaded.
@@ -90,7 +90,7 @@ impl Downloads {
         Self(cache.join("hooks/postgresql"))
     }
 
-    /// The folders in which PostgreSQL's programs may be.
+    /// Lists the folders in which earlier downloads may have put PostgreSQL's programs.
     pub fn bin_folders(&self, managers: &[PackageManager]) -> Vec<PathBuf> {
         let builds = self.entries().filter(|path| !is_unfinished(path));
         builds
@@ -121,7 +121,7 @@ impl Downloads {
         }
     }
 
-    /// Downloads a build if there is an offer and the user agrees.
+    /// Downloads one of the `offers` if the user agrees. Otherwise fails with `missing`.
     async fn provide(
         &self,
         missing: PostgresMissing,
@@ -180,7 +180,7 @@ impl Downloads {
             ));
             match self.install(offer, lock.try_clone()?).await {
                 Ok(installed) => return Ok(Some(installed)),
-                Err(error) => console.warn(&format!("{}: {error:#}", offer.manager())),
+                Err(error) => console.warn(&format!("{}: {error:#}", offer.program_name())),
             }
         }
         Ok(None)

@@ -16,14 +16,15 @@ pub const ROOT_DATA_FOLDER: &str = "/var/lib/hooks-dev";
 /// Maximum length of the socket's folder. The socket's whole path must fit in 107 bytes (103 on
 /// macOS).
 const MAX_SOCKET_FOLDER_BYTES: usize = 80;
-/// The space for the socket folder's own name, `/hooks-` and eight digits, rounded up.
+/// The length of the socket folder's own name (`/hooks-` and eight digits), rounded up.
 const SOCKET_FOLDER_NAME_BYTES: usize = 16;
 /// How many random names to try for the socket's folder.
 const MAX_NAME_ATTEMPTS: usize = 20;
 /// How many lines of the server's log an error quotes.
 const QUOTED_LOG_LINES: usize = 8;
 
-/// The size of one file of the write-ahead log. PostgreSQL stops if the next one does not fit.
+/// With less free space, the disk counts as full. This is the size of one file of the write-ahead
+/// log, and PostgreSQL stops if the next such file does not fit.
 const MIN_FREE_BYTES: u64 = 16 << 20;
 
 /// The folder of one server, with `pg` (data) and `pg.log`. It belongs to the server's account.
@@ -34,7 +35,7 @@ pub struct Home {
 }
 
 impl Home {
-    /// Uses `folder` itself, unless `dev` runs as root. Root gets a folder below
+    /// Uses `folder` itself, unless `dev` runs as root. For root, uses a folder below
     /// [`ROOT_DATA_FOLDER`], named after a hash of `folder` and the superuser's random password.
     /// Because of the password, deleting `.hooks` still results in a new database.
     pub fn new(folder: &Path, password: &Secret, account: Option<Account>) -> Result<Self> {
@@ -68,8 +69,8 @@ impl Home {
         self.base.join("pg")
     }
 
-    /// A new cluster is created here and renamed when it is complete, so that an incomplete one is
-    /// never used.
+    /// The folder in which `initdb` creates the data. It is renamed when it is complete, so that
+    /// incomplete data is never used.
     pub fn unfinished_data(&self) -> PathBuf {
         self.base.join("pg.new")
     }

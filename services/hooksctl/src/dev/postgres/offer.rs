@@ -1,4 +1,4 @@
-//! Downloads a build with a package manager.
+//! Downloads a build of PostgreSQL with a package manager.
 
 use super::binaries;
 use super::binaries::Binaries;
@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 /// How often to update the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The folder of conda's installation.
+/// The subfolder in which conda creates its environment.
 const ENVIRONMENT: &str = "environment";
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 const BYTES_PER_MEGABYTE: u64 = 1_000_000;
@@ -45,7 +45,7 @@ impl Offer {
     }
 
     /// The name of the package manager's program.
-    pub fn manager(&self) -> String {
+    pub fn program_name(&self) -> String {
         self.program
             .file_name()
             .unwrap_or_default()
@@ -142,8 +142,8 @@ impl Offer {
             tokio::select! {
                 output = &mut download => break output,
                 () = sleep(POLL_INTERVAL) => {
-                    let current_megabytes =
-                        (size(folder) / BYTES_PER_MEGABYTE).clamp(shown_megabytes, megabytes);
+                    let current_megabytes = (folder_bytes(folder) / BYTES_PER_MEGABYTE)
+                        .clamp(shown_megabytes, megabytes);
                     screen.advance(current_megabytes - shown_megabytes);
                     shown_megabytes = current_megabytes;
                 }
@@ -168,7 +168,8 @@ impl Offer {
             path.extension()
                 .is_some_and(|extension| extension == "tgz" || extension == "whl")
         });
-        let archive = archive.with_context(|| format!("{} brought no archive", self.manager()))?;
+        let archive =
+            archive.with_context(|| format!("{} brought no archive", self.program_name()))?;
 
         let mut bytes = Vec::new();
         File::open(archive)?
@@ -189,16 +190,16 @@ impl std::fmt::Display for Offer {
             f,
             "{} MB, with {}: {origin}",
             self.build.megabytes,
-            self.manager()
+            self.program_name()
         )
     }
 }
 
 /// Returns the total size of the files below a folder, in bytes.
-fn size(path: &Path) -> u64 {
+fn folder_bytes(path: &Path) -> u64 {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
-        Ok(meta) if meta.is_dir() => size(&entry.path()),
+        Ok(meta) if meta.is_dir() => folder_bytes(&entry.path()),
         Ok(meta) => meta.len(),
         Err(_) => 0,
     });

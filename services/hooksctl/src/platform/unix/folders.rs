@@ -15,7 +15,7 @@ pub fn config() -> Result<PathBuf> {
     Ok(home.join(".config/hooks"))
 }
 
-/// The folder for cursors: `${XDG_STATE_HOME:-~/.local/state}/hooks`.
+/// The folder for the cursors that `forward` saves: `${XDG_STATE_HOME:-~/.local/state}/hooks`.
 pub fn state() -> Result<PathBuf> {
     if let Some(state) = path_variable("XDG_STATE_HOME") {
         return Ok(state.join("hooks"));

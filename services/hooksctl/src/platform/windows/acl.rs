@@ -1,7 +1,7 @@
 //! Access control lists, which the standard library can neither set nor read.
 //!
 //! A new file normally inherits the list of its folder. Outside the user's profile, that often lets
-//! every user read it. Users and groups are named by their SID, in text form.
+//! every user read it. Users and groups are named by their security identifier (SID), in text form.
 
 use std::ffi::c_void;
 use std::fs::File;
@@ -140,7 +140,8 @@ pub fn permissions(path: &Path) -> io::Result<Permissions> {
         return Err(io::Error::from_raw_os_error(status as i32));
     }
 
-    // SAFETY: Both are null or point into `descriptor`, which lives until the function ends.
+    // SAFETY: `owner` and `list` are null or point into `descriptor`, which lives until the
+    // function ends.
     unsafe {
         Ok(Permissions {
             owner: sid_text(owner)?,

@@ -46,5 +46,6 @@ pub fn is_in_background() -> bool {
 /// Does nothing, because a read never stops a process here.
 pub fn survive_background_reads() {}
 
-/// Leaves the waiting to the read, because a console assembles a line only during a read.
+/// Returns at once, so that the following read waits instead, because a console assembles a line
+/// only during a read.
 pub fn wait_for_input() {}

@@ -35,7 +35,7 @@ pub struct PairingCodes {
     pub expires_in: u32,
     /// The address of the relay's subscribe service, if it is configured.
     pub subscribe_url: Option<String>,
-    /// The address of its ingest service, if it is configured.
+    /// The address of the relay's ingest service, if it is configured.
     pub ingest_url: Option<String>,
 }
 
@@ -43,7 +43,7 @@ pub struct PairingCodes {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PollPairingRequest {
-    /// The secret code that starting the pairing has returned.
+    /// The `device_code` that you got when you started the pairing.
     pub device_code: String,
 }
 

@@ -9,13 +9,13 @@ use std::str::FromStr;
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-/// The maximum number of scopes of a token, and of sources of a user. They are limited because
-/// every request is checked against them.
+/// The maximum number of scopes per token, and of sources per user. They are limited because every
+/// request is checked against them.
 const MAX_SCOPES: usize = 200;
 /// The maximum length of a scope, which fits the name of any source.
 const MAX_SCOPE_BYTES: usize = 64;
 
-/// A token without its text.
+/// A token's details, without the secret text that clients send.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct Token {
     /// Id of the token. It is not secret.
@@ -26,7 +26,7 @@ pub struct Token {
     pub scopes: Vec<String>,
     /// The purpose of the token.
     pub kind: TokenKind,
-    /// Null if the token belongs to the installation instead of a user.
+    /// Id of the token's owner, or null if it belongs to the installation instead of a user.
     #[from_row(rename = "owner_id")]
     pub owner_user_id: Option<Uuid>,
     /// The user who created it, directly or through other tokens.
@@ -34,7 +34,7 @@ pub struct Token {
     pub created_by_user_id: Option<Uuid>,
     /// When it was created.
     pub created_at: Timestamp,
-    /// Updated at most once per minute.
+    /// When it was last used. This time is updated at most once per minute.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_used_at: Option<Timestamp>,
     /// When it was revoked.
@@ -138,7 +138,8 @@ pub struct NewToken {
     /// Names of sources, `account`, `operator`, `credentials` or `admin`. An element may be a
     /// comma-separated list.
     pub scopes: Vec<String>,
-    /// Default: `pat` for your own tokens, and with the scope `operator`; otherwise `listener`.
+    /// The purpose of the token. The default is `pat` for your own tokens and for tokens with the
+    /// scope `operator`, and otherwise `listener`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<TokenKind>,
     /// Seconds until the token expires, at most one year. Default: it is valid until revoked.

@@ -25,7 +25,7 @@ pub struct User {
     pub sources: Vec<String>,
     /// When it was created.
     pub created_at: Timestamp,
-    /// Missing if the user is active.
+    /// When the user was deactivated. Missing if the user is active.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deactivated_at: Option<Timestamp>,
 }
@@ -73,8 +73,8 @@ pub struct UpdatedUser {
     /// The account as it is now.
     #[serde(flatten)]
     pub user: User,
-    /// After a demotion: the tokens without an owner that the user created. They stay valid until
-    /// you revoke them.
+    /// If the user was demoted, the ownerless tokens that they created. They stay valid until you
+    /// revoke them.
     pub unowned_tokens: Vec<Token>,
     /// Sources whose events have their credential in the body. Whoever reads them can also send
     /// events to them.
@@ -105,7 +105,7 @@ pub struct DeactivateUserResponse {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResetPasswordRequest {
-    /// The password from now on.
+    /// The user's new password.
     pub new_password: String,
 }
 
@@ -223,21 +223,22 @@ pub struct CreatedInvite {
 /// The state of single sign-on.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct OidcStatus {
-    /// Missing if single sign-on is not configured.
+    /// The identity provider's URL. Missing if single sign-on is not configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issuer: Option<String>,
-    /// Whether only connected users have access.
+    /// Whether only users who are connected to the identity provider have access.
     pub required: bool,
     /// Why the provider cannot be used now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
-    /// Missing if somebody has signed in at the provider since.
+    /// The last sign-in that failed because of the provider or its settings. Missing if somebody
+    /// has signed in at the provider since then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<SignInFailure>,
-    /// The addresses of up to 500 active users who are not connected to `issuer`. Without an
-    /// issuer, those who are still connected to a former one.
+    /// The email addresses of up to 500 active users who are not connected to `issuer`. If there is
+    /// no `issuer`, it lists the users who are still connected to a former provider.
     pub unconnected_users: Vec<String>,
-    /// Up to 500 personal tokens that were used in the last day and stop within two days.
+    /// Up to 500 personal tokens that were used in the last day and stop working within two days.
     pub stopping_tokens: Vec<StoppingToken>,
 }
 
@@ -246,11 +247,11 @@ pub struct OidcStatus {
 pub struct SignInFailure {
     /// When the sign-in failed.
     pub at: Timestamp,
-    /// Includes the provider's explanation, with secrets masked.
+    /// Why it failed, including the provider's explanation, with secrets masked.
     pub reason: String,
 }
 
-/// A personal token that stops unless its owner signs in at the provider.
+/// A personal token that stops working unless its owner signs in at the provider.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct StoppingToken {
     /// Name of the token.

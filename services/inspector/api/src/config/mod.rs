@@ -22,7 +22,7 @@ const DEFAULT_SESSION_TTL: Duration = Duration::from_secs(30 * 86_400);
 pub struct InspectorSettings {
     /// The host names under which the pages are available, in addition to loopback.
     pub hosts: Vec<String>,
-    /// The address of subscribe that `hooksctl login` saves.
+    /// The address of the subscribe service, which `hooksctl login` saves.
     pub subscribe_url: Option<String>,
     /// How long a browser stays signed in, at least a minute.
     pub session_ttl: Duration,

@@ -104,7 +104,8 @@ pub struct CreateSubscriptionRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[debug(skip)]
     pub secret: Option<String>,
-    /// Set by `hooksctl subscriptions apply`, whose `--prune` deletes only such subscriptions.
+    /// Whether `hooksctl subscriptions apply` is creating the subscription. That command's
+    /// `--prune` deletes only such subscriptions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub declared: bool,
     /// The settings that differ from the defaults. `url` is required.

@@ -134,7 +134,7 @@ pub struct Delivery {
     /// When the next request is due. Null while it waits for another delivery with the same
     /// ordering key.
     pub next_attempt_at: Option<Timestamp>,
-    /// Why it is due then.
+    /// Why the next request is due at that time.
     pub due_reason: DueReason,
     /// While a request is being sent: when another push-worker may take over.
     pub claim_expires_at: Option<Timestamp>,
@@ -149,7 +149,8 @@ pub struct Delivery {
     pub failure: Option<FailureReason>,
     /// Whether the subscription's script cancelled it.
     pub cancelled_by_script: bool,
-    /// Whether only a replay was cancelled, and the subscription has received the event before.
+    /// Whether the subscription had already received the event, and only a later replay was
+    /// cancelled.
     pub delivered_before_cancel: bool,
     /// Whether its subscription has `debounce`.
     pub is_debounced: bool,
@@ -289,7 +290,8 @@ pub struct DeliveryDetail {
     pub stale_signature_seconds: Option<f64>,
     /// Whether the relay records the error responses of all subscriptions.
     pub record_error_responses: bool,
-    /// For pages: the caller is an operator, and the filter excludes the event by now.
+    /// Whether a retry needs an administrator, because the caller is only an operator and the
+    /// subscription's filter now excludes the event. Only pages use this.
     #[serde(skip)]
     pub retry_needs_admin: bool,
 }
@@ -385,9 +387,10 @@ pub struct Attempt {
     pub worker: String,
     /// Whether it finished after another push-worker had taken over.
     pub late: bool,
-    /// The beginning of the response body, if it is recorded. Of a long error, it is an extract.
+    /// The beginning of the response body, if it is recorded. For a long error response, it is an
+    /// extract.
     pub response: Option<ResponseText>,
-    /// Set if the provider's signature was too old.
+    /// Whether the provider's signature was renewed, or why not. Null unless it was too old.
     pub signature: Option<SignatureRenewal>,
     /// The cause of `error`, if the relay knows it.
     pub error_kind: Option<ErrorKind>,
@@ -451,15 +454,15 @@ pub struct BulkRetryResult {
     /// Number of deliveries.
     pub count: i64,
     /// Their events, in batches of up to 500. Send a batch to `POST /api/events/replay-results` to
-    /// count its results. It has the first million, and is empty with `dry_run`.
+    /// count its results. Only the first million events are listed, and none with `dry_run`.
     pub batches: Vec<ReplayedEvents>,
     /// How many of them are pending.
     pub pending: i64,
     /// How many of them have failed.
     pub failed: i64,
     /// How many failed deliveries with `debounce` were marked as replaced and not sent, because
-    /// their key has a newer delivery. They are not part of `count`. Always 0 with `ids`, and with
-    /// `dry_run`, which counts them as `failed`.
+    /// their ordering key has a newer delivery. They are not part of `count`. Always 0 with `ids`,
+    /// and with `dry_run`, which counts them as `failed`.
     pub replaced: i64,
     /// With `dry_run`: how many of them the subscription's current filter excludes. They are
     /// retried too.
@@ -467,8 +470,9 @@ pub struct BulkRetryResult {
     /// With `dry_run`: how many more it may exclude. They are older than the filter, and too many
     /// to check.
     pub unchecked: i64,
-    /// With `dry_run`: set if failed deliveries of a subscription with `debounce` are among
-    /// them. Says that older ones are replaced or, with `ids`, that older state can arrive last.
+    /// With `dry_run`: a warning if the retry includes failed deliveries of a subscription with
+    /// `debounce`. It says that older deliveries are replaced or, with `ids`, that an older event
+    /// can arrive last.
     pub resend_warning: Option<String>,
     /// Only if `count` is 0 and no `ids` were given: how many requests the named subscription
     /// has open. A delivery can't be retried until its request has ended.

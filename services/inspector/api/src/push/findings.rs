@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 /// The findings of a subscription. They are up to a minute old.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Findings {
-    /// Up to three for each of the three largest causes, the largest cause first.
+    /// Up to three findings for each of the three most frequent causes, most frequent first.
     pub items: Vec<Finding>,
 }
 
@@ -29,7 +29,7 @@ pub struct Finding {
     pub search: Option<String>,
     /// How many of the newest failed events were examined, at most 200.
     pub examined: i64,
-    /// The numbers of those that the finding describes, within the subscription's source, oldest
-    /// first. An event that fits several findings is listed in only one.
+    /// The sequences of the examined events that the finding describes, oldest first. They refer to
+    /// the subscription's source. An event that fits several findings is listed in only one.
     pub sequences: Vec<i64>,
 }

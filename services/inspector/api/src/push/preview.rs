@@ -24,8 +24,8 @@ pub struct FilterPreviewQuery {
 /// What a filter does with the newest events of a source.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct FilterPreview {
-    /// The events that were checked. Fewer than requested if the source has no more, or if they are
-    /// very large.
+    /// Number of events that were checked. Fewer than requested if the source has no more, or if
+    /// they are very large.
     pub checked: i64,
     /// How many of them match.
     pub matching: i64,
@@ -54,7 +54,8 @@ pub struct ExampleEvent {
 pub struct ExcludedBy {
     /// The condition with its path, such as `body.amount: {"$gte":1000}`.
     pub condition: String,
-    /// The events were excluded because their body cannot be read, and `condition` says why.
+    /// Whether the events were excluded because their body cannot be read. If so, `condition` says
+    /// why.
     pub unreadable: bool,
     /// Number of events that it excluded.
     pub events: i64,

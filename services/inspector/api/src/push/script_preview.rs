@@ -29,8 +29,8 @@ impl ScriptPreviewRequest {
 /// What a script does with the newest events that match the subscription's filter.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ScriptPreview {
-    /// Newest first. Fewer than requested if no more of the newest 500 events match, or if the
-    /// script is slow.
+    /// The events, newest first. There are fewer than requested if no more of the newest 500 events
+    /// match, or if the script is slow.
     pub events: Vec<PreviewedEvent>,
 }
 

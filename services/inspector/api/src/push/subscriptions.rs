@@ -71,10 +71,10 @@ pub struct Subscription {
     pub source_paused: bool,
     /// How many events in a row its current filter has excluded.
     pub unmatched: i64,
-    /// Sequence up to which events have deliveries.
+    /// The last sequence that the subscription has dealt with. Later events have no delivery yet.
     pub cursor: i64,
-    /// Events after `cursor`. They have no delivery yet. With a filter, 0 while push-workers apply
-    /// it to new events at once.
+    /// Number of events after `cursor`. If the subscription has a filter, this is 0 as long as
+    /// push-workers apply the filter to new events without delay.
     pub behind: i64,
     /// Deliveries that are pending or being sent; 10001 means more than 10,000.
     pub open: i64,
@@ -83,15 +83,16 @@ pub struct Subscription {
     pub lag: Lag,
     /// Failed deliveries; 1001 means more than 1000.
     pub failed: i64,
-    /// Failures in a row.
+    /// Number of failures in a row.
     pub consecutive_failures: i32,
     /// How many requests may be open now. It adapts to the receiver, up to `max_in_flight`.
     pub window: i32,
     /// Why the window is small.
     pub window_reason: Option<WindowReason>,
-    /// The receiver is overloaded or does not respond, so no request starts before this time.
+    /// The time before which no request starts, because the receiver is overloaded or does not
+    /// respond.
     pub backoff_until: Option<Timestamp>,
-    /// Since when no request has succeeded.
+    /// The time since which no request has succeeded.
     pub failing_since: Option<Timestamp>,
     /// While it is failing: the HTTP status of the last response.
     pub last_status: Option<i32>,
@@ -137,7 +138,7 @@ pub struct UpdatedSubscription {
     /// The names of the settings that have changed, or that would change. Secrets are compared,
     /// too.
     pub changed: Vec<String>,
-    /// Set if `ordering_key` has a new value.
+    /// A preview of the ordering keys of recent events, if `ordering_key` has a new value.
     pub key_preview: Option<KeyPreview>,
     /// What to check, such as a script that fails for a recent event. A dry run does not try the
     /// script.
@@ -152,12 +153,12 @@ pub struct SubscriptionWithSecret {
     pub subscription: Subscription,
     /// The signing secret. It cannot be retrieved later.
     pub signing_secret: String,
-    /// Set for a new subscription with an `ordering_key`.
+    /// A preview of the ordering keys of recent events, for a new subscription with `ordering_key`.
     pub key_preview: Option<KeyPreview>,
     /// What to check in a new subscription, such as a script that fails for a recent event.
     pub warnings: Vec<String>,
-    /// Set if requests keep the provider's signature: says that the receiver can keep checking that,
-    /// and so needs no `signing_secret`.
+    /// If requests keep the provider's signature, a note that the receiver can go on checking that
+    /// signature, and so needs no `signing_secret`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_advice: Option<String>,
 }
@@ -184,11 +185,11 @@ pub struct SubscriptionStatus {
     pub next_due: Option<Timestamp>,
     /// Seconds since the oldest pending event arrived.
     pub lag_seconds: Option<f64>,
-    /// The newest 200 deliveries, without those that were cancelled or have not been tried yet.
+    /// How many of the newest 200 deliveries have been tried, not counting cancelled ones.
     pub tried: i64,
     /// How many of these were delivered.
     pub delivered: i64,
-    /// Attempts of the newest 200 deliveries.
+    /// Number of attempts of the newest 200 deliveries.
     pub attempts: i64,
     /// Number of these attempts that succeeded.
     pub succeeded: i64,
@@ -206,7 +207,7 @@ pub struct SubscriptionStatus {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PauseRequest {
-    /// Shown with the subscription. Cut to 200 characters.
+    /// The reason, which is shown with the subscription. It is cut to 200 characters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
@@ -236,7 +237,7 @@ pub struct SubscriptionTest {
     pub requested_at: Timestamp,
     /// The progress of the test.
     pub state: TestState,
-    /// As for an attempt. Null until the test has finished.
+    /// How the request ended, as for an attempt. Null until the test has finished.
     pub outcome: Option<Outcome>,
     /// HTTP status of the response.
     pub status: Option<i32>,
@@ -244,7 +245,7 @@ pub struct SubscriptionTest {
     pub error: Option<String>,
     /// How long the request took, in milliseconds.
     pub duration_ms: Option<i32>,
-    /// Up to 1,024 bytes of the response body. Of a longer error, this is an extract.
+    /// Up to 1,024 bytes of the response body. For a longer error response, this is an extract.
     pub response: Option<ResponseText>,
     /// Whether the request had the signature of the source's provider.
     pub has_provider_signature: bool,
@@ -272,7 +273,7 @@ pub struct TestResult {
     /// The test request and its response.
     #[serde(flatten)]
     pub test: SubscriptionTest,
-    /// Set if the request lacked a signature that the source's real events have.
+    /// A note that is present if the request lacked a signature that the source's real events have.
     pub note: Option<String>,
     /// Why the receiver may have rejected the request, and what to do about it.
     pub advice: Option<String>,

@@ -13,7 +13,8 @@ use utoipa::ToSchema;
 /// subscriptions.
 pub const DEFAULT_OVERLAP_SECONDS: u32 = 86_400;
 
-/// Keys of a source that only hooks.yaml may have, because they name files or further credentials.
+/// The source settings that are allowed only in hooks.yaml, because they name files or further
+/// credentials.
 const FILE_ONLY: [&str; 2] = ["secret_file", "secrets"];
 
 /// Defines [`SourceSettings`] and its parser from one list.
@@ -76,7 +77,8 @@ source_settings! {
     paused: bool,
     /// Whether push-workers may renew the provider's signatures.
     renew_signatures: bool,
-    /// A longer time without an event, such as `1h`, is reported as the problem `silent`.
+    /// The longest expected time between events, such as `1h`. A longer gap is reported as the
+    /// problem `silent`.
     expect_every: String,
     /// Whether published data is stored inside `{"type", "timestamp", "data"}`.
     envelope: bool,
@@ -155,7 +157,8 @@ impl NewSource {
 #[derive(Clone, Default, Serialize, ToSchema, derive_more::Debug)]
 pub struct SourceChange {
     /// The provider's signing secret. Setting, changing or removing `recover` requires it, if the
-    /// source has one. It must be the source's newest secret. Earlier ones end at once.
+    /// source has one. It must be the source's newest secret. Earlier secrets become invalid at
+    /// once.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[debug(skip)]
     pub secret: Option<String>,

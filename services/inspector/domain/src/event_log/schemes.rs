@@ -62,8 +62,8 @@ impl Scheme {
 /// How long the locations from the database are used before they are read again.
 const LOCATIONS_MAX_AGE: Duration = Duration::from_secs(5);
 
-/// The schemes of the sources in one snapshot, and all locations where each source has ever had
-/// credentials. Former locations matter because older events still have credentials there.
+/// The schemes of the sources in one [`SourcesSnapshot`], and all locations where each source has
+/// ever had credentials. Former locations matter because older events still have credentials there.
 #[derive(Debug, Default)]
 pub struct Schemes {
     /// The schemes by the name of their source.

@@ -38,7 +38,7 @@ pub struct ReplayCandidate {
     pub key_hash: Option<Uuid>,
 }
 
-/// What decides whether a subscription will get an event even without a replay.
+/// The facts that decide whether a subscription will get an event even without a replay.
 #[derive(FromRow)]
 struct EventStatus {
     sequence: i64,
@@ -80,8 +80,9 @@ pub async fn find_recipients(
 
 /// Queues events of one day, which must be sorted oldest first. Writes one audit row.
 ///
-/// `reached` is the subscription's cursor when the replay began, if it was behind then. It gets the
-/// events after that cursor anyway, so they are not replayed even if it has caught up since.
+/// `reached` is the subscription's cursor when the replay began, if it was behind then. The
+/// subscription gets the events after that cursor anyway, so they are not replayed even if it has
+/// caught up since.
 ///
 /// # Errors
 /// If the actor lacks the right, or the subscription was deleted or its filter changed meanwhile.
@@ -94,7 +95,7 @@ pub async fn replay_batch(
     reached: Option<i64>,
 ) -> Result<SubscriptionBatch, OperatorError> {
     if request.dry_run || events.is_empty() {
-        return plan(db, request, recipient, events, reached).await;
+        return classify_events(db, request, recipient, events, reached).await;
     }
 
     let source = request.source.as_str();
@@ -106,7 +107,7 @@ pub async fn replay_batch(
 
     let result = transaction(db, async {
         lock_recipient(db, actor, recipient, action).await?;
-        let mut result = plan(db, request, recipient, events, reached).await?;
+        let mut result = classify_events(db, request, recipient, events, reached).await?;
         if result.queued.is_empty() {
             return Ok(result);
         }
@@ -214,7 +215,7 @@ fn audit_entry(source: &str, result: &SubscriptionBatch) -> AuditEntry {
 }
 
 /// Decides for each event whether to queue it or why to skip it. Changes nothing.
-async fn plan(
+async fn classify_events(
     db: &Connection,
     request: &BulkReplay,
     recipient: &Recipient,

@@ -107,7 +107,7 @@ impl<'a> FromSql<'a> for Cause {
     }
 }
 
-/// How many different errors with the same HTTP status get a group of their own.
+/// The maximum number of different errors with one HTTP status that get a group of their own.
 pub const MAX_ERROR_GROUPS: usize = 5;
 
 /// Selects among the responses with one HTTP status by their *error key* (`attempts.error_key`).

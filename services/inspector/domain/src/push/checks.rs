@@ -105,8 +105,8 @@ async fn check_destination(context: &SettingsContext, url: &str) -> Result<(), F
     }
 }
 
-/// Checks the TLS certificates and key, and adds any error to `errors`. Does nothing if `errors`
-/// already has an error about `tls`.
+/// Checks the TLS certificates and the private key, and adds any error to `errors`. Does nothing if
+/// `errors` already has an error about `tls`.
 pub(super) fn check_pem(settings: &SubscriptionSettings, errors: &mut Vec<FieldError>) {
     let Some(Tls { ca, cert, key }) = &settings.tls else {
         return;

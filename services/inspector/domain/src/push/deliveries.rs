@@ -36,7 +36,8 @@ pub use crate::push::delivery_detail::{show, show_all};
 /// How many deliveries one transaction of a bulk action changes. Workers can't claim the
 /// subscription's deliveries during that transaction.
 pub const BATCH_SIZE: i64 = 1_000;
-/// About how many events [`RetrySummary::queued`] lists at most. Their sequences take about 8 MB.
+/// The approximate maximum number of events in [`RetrySummary::queued`]. Their sequences take about
+/// 8 MB.
 const MAX_LISTED: i64 = 1_000_000;
 /// How long a dry run or a batch may spend reading events to apply a changed filter or ordering key
 /// to them. The time is short because a user is waiting.
@@ -61,14 +62,15 @@ pub struct BulkFilter {
     pub ids: Option<Vec<DeliveryId>>,
     /// One of [`StateFilter::UNDELIVERED`].
     pub state: Option<StateFilter>,
-    /// Set if the actor is an operator rather than an administrator. Selects only events of these
-    /// sources, delivered to subscriptions of the same source, and leaves out failed deliveries
-    /// that the subscription's filter excludes.
+    /// The actor's sources, if the actor is an operator rather than an administrator. Only events
+    /// of these sources are then selected, and only their deliveries to subscriptions of the same
+    /// source. Failed deliveries that the subscription's filter excludes are left out.
     pub operator_sources: Option<Vec<String>>,
 }
 
 impl BulkFilter {
-    /// See [`StateFilter::retrying`].
+    /// Whether to select only deliveries that are being retried, or only the others. See
+    /// [`StateFilter::retrying`].
     pub fn retrying(&self) -> Option<bool> {
         self.state.and_then(StateFilter::retrying)
     }
@@ -110,7 +112,7 @@ pub struct RetrySummary {
     pub excluded: i64,
     /// How many more the filter may exclude, because there was no time to check their events.
     pub unchecked: i64,
-    /// Set in a dry run that includes failed deliveries of a subscription with `debounce`.
+    /// The warning for a dry run that includes failed deliveries of a subscription with `debounce`.
     pub resend_warning: Option<String>,
     /// When the oldest of the events was received.
     pub oldest: Option<OffsetDateTime>,
@@ -262,7 +264,7 @@ async fn retry_groups(
 ///
 /// With `debounce`, there are two exceptions, unless the filter lists deliveries by id. A delivery
 /// that only waits for the debounce period is skipped, and a failed delivery is marked as replaced
-/// if its key has a newer event.
+/// if its ordering key has a newer event.
 ///
 /// # Errors
 /// If the actor lacks the rights, or an ordering key changes meanwhile. Earlier batches stay
@@ -338,7 +340,8 @@ impl SubscriptionRetry<'_> {
             waiting = self.list_waiting().await?;
         }
 
-        // Retry the failed deliveries first, because they are the earlier events of their keys.
+        // Retry the failed deliveries first, because their events come before the waiting ones with
+        // the same ordering key.
         let mut after_id = has_any(DeliveryState::Failed).then(String::new);
         while let Some(id) = after_id {
             after_id = self.retry_failed(&id).await?;
@@ -851,14 +854,14 @@ impl StoredDelivery {
     }
 }
 
-/// The recomputed key hashes of failed deliveries that may predate their subscription's ordering
-/// key.
+/// The recomputed ordering key hashes of failed deliveries that may be older than their
+/// subscription's current `ordering_key` setting.
 ///
 /// Their events are read before the subscription is locked, because the lock blocks claims.
 struct NewKeyHashes {
-    /// None if the subscription is deleted.
+    /// The subscription's filter and ordering key. None if the subscription is deleted.
     recipient: Option<Recipient>,
-    /// The hashes by the id of the delivery. `None` is an event without a key.
+    /// The hashes by the id of the delivery. `None` stands for an event without an ordering key.
     hashes: BTreeMap<String, Option<String>>,
 }
 

@@ -32,7 +32,7 @@ struct SendConditions {
     signing: SigningScheme,
     ordered: bool,
     has_ordering_key: bool,
-    /// The sequence of the delivery with the same key for which this one waits.
+    /// The sequence of the delivery with the same ordering key that this one waits for.
     blocker_sequence: Option<i64>,
     /// How often that delivery has failed since its retry schedule last started.
     blocker_failures: Option<i32>,
@@ -70,9 +70,9 @@ pub async fn show(
 
 /// Reads the deliveries with these ids, in this order. Missing ones are left out.
 ///
-/// If `schemes` is given, the status of a delivery that waits behind the head of its key shows the
-/// key's value, which is read from the event. The schemes say whether the key is a credential, and
-/// when a provider's signature expires.
+/// If `schemes` is given, the status of a delivery that waits behind the head of its ordering key
+/// shows the key's value, which is read from the event. The schemes say whether the key is a
+/// credential, and when a provider's signature expires.
 ///
 /// # Errors
 /// If a statement fails.
@@ -178,7 +178,7 @@ async fn stale_signature_age(
 
 impl SendConditions {
     fn planned_at(&self, delivery: &Delivery) -> Option<Timestamp> {
-        if delivery.state != DeliveryState::Pending || self.pause_reason(delivery).is_some() {
+        if delivery.state != DeliveryState::Pending || self.why_not_sending(delivery).is_some() {
             return None;
         }
         delivery.next_attempt_at.filter(|at| at.0 > self.now)
@@ -215,7 +215,7 @@ impl SendConditions {
             }
             DeliveryState::Processing => self.processing_message(delivery),
             DeliveryState::Pending => self
-                .pause_reason(delivery)
+                .why_not_sending(delivery)
                 .unwrap_or_else(|| self.pending_message(delivery, schedule, key)),
         }
     }
@@ -253,7 +253,7 @@ impl SendConditions {
             return "Sending.".to_owned();
         }
 
-        match self.pause_reason(delivery) {
+        match self.why_not_sending(delivery) {
             Some(reason) => format!("A worker stopped while sending it. {reason}"),
             None => "A worker stopped while sending it. Another one takes over.".to_owned(),
         }
@@ -266,7 +266,7 @@ impl SendConditions {
         key: Option<&str>,
     ) -> String {
         let Some(Timestamp(due)) = delivery.next_attempt_at else {
-            return self.waiting_behind_head(delivery, key);
+            return self.behind_head_message(delivery, key);
         };
 
         if due > self.now {
@@ -309,7 +309,7 @@ impl SendConditions {
         }
     }
 
-    fn waiting_behind_head(&self, delivery: &Delivery, key: Option<&str>) -> String {
+    fn behind_head_message(&self, delivery: &Delivery, key: Option<&str>) -> String {
         let Some(sequence) = self.blocker_sequence else {
             return "Next in the order of its key.".to_owned();
         };
@@ -333,7 +333,7 @@ impl SendConditions {
     }
 
     /// Explains why the whole subscription is sending nothing. None if it can send.
-    fn pause_reason(&self, delivery: &Delivery) -> Option<String> {
+    fn why_not_sending(&self, delivery: &Delivery) -> Option<String> {
         if delivery.subscription_state != SubscriptionState::Active {
             let cause = state_cause(self.state_by.as_deref(), self.state_reason.as_deref());
             return Some(format!(

@@ -20,7 +20,7 @@ pub(super) struct NewestEventPerKey {
     failed: Vec<FailedDelivery>,
     /// The newest known sequence of each key.
     sequences: HashMap<Uuid, i64>,
-    /// The sequence after which reading continues. None until a delivery has been added.
+    /// The sequence after which the scan continues. None while `failed` is empty.
     position: Option<i64>,
 }
 

@@ -13,13 +13,13 @@ use hooks_inspector_api::push::Subscription;
 use hooks_push_api::{BlockedKey, OrderingKey};
 use hooks_verify::Locations;
 
-/// The largest body whose ordering key is shown. It is limited because a page that shows the key
-/// reads the body again every two seconds.
+/// The maximum body size of an event whose ordering key is shown. It is limited because a page that
+/// shows the key reads the body again every two seconds.
 const MAX_KEY_BODY_BYTES: i64 = 256 * 1024;
-/// How many characters of a key are shown. More do not fit into a sentence.
+/// The maximum length at which a key is shown, so that it fits into a sentence.
 const MAX_KEY_CHARS: usize = 80;
 
-/// Lists up to 20 keys whose deliveries wait behind a failing one, with the keys' values.
+/// Lists up to 20 ordering keys whose deliveries wait behind a failing one, with the keys' values.
 ///
 /// # Errors
 /// If a statement fails.
@@ -35,9 +35,9 @@ pub async fn blocked_keys(
     Ok(keys)
 }
 
-/// Reads a delivery's key from its event, escaped and shortened. Returns None if the key contains a
-/// credential, if the event's partition is locked, or if the setting `ordering_key` has changed and
-/// now yields a different key.
+/// Reads a delivery's ordering key from its event, escaped and shortened. Returns None if the key
+/// contains a credential, if the event's partition is locked, or if the setting `ordering_key` has
+/// changed and now yields a different key.
 ///
 /// # Errors
 /// If a statement fails.

@@ -56,7 +56,7 @@ impl Recipient {
         Filter::try_from(filter).is_ok_and(|filter| filter.matches(document))
     }
 
-    /// The rule that gives the subscription's deliveries their keys, if they have keys.
+    /// The rule that gives the subscription's deliveries their ordering keys, if they have any.
     pub(super) fn key_rule(&self) -> Option<KeyRule> {
         let ordering_key = self.ordering_key.clone().map(OrderingKey::from);
         KeyRule::new(ordering_key, self.is_debounced)

@@ -48,8 +48,8 @@ pub async fn rotate_secret(
 
         // If an earlier rotation's overlap is still running, the receiver may still use the secret
         // from before that rotation, so that secret stays the previous one. With an overlap of
-        // zero, the current secret is not decrypted, so it can be replaced even if its key was
-        // lost.
+        // zero, the current secret is not decrypted, so it can be replaced even if its encryption
+        // key was lost.
         let is_within_overlap: bool = row.get("previous_holds");
         let previous_secret = if is_within_overlap || overlap.is_zero() {
             None

@@ -181,7 +181,7 @@ fn write_error(error: tokio_postgres::Error) -> OperatorError {
     error.into()
 }
 
-/// Lists all subscriptions, or those of one source, without their encrypted settings.
+/// Lists all subscriptions, or only one source's, without their encrypted settings.
 ///
 /// # Errors
 /// If a statement fails.
@@ -329,7 +329,7 @@ async fn check(
 
 /// The origin that receives the signing secret, if the scheme sends the secret itself instead of a
 /// signature.
-fn secret_recipient(settings: &SubscriptionSettings) -> Option<String> {
+fn origin_given_secret(settings: &SubscriptionSettings) -> Option<String> {
     if !sends_secret(&settings.signing.as_str().into()) {
         return None;
     }
@@ -340,8 +340,8 @@ impl SettingsEdit {
     /// Rejects an edit that would reveal the signing secret to an origin that doesn't already get
     /// it.
     fn disclosure_error(&self) -> Option<FieldError> {
-        let recipient = secret_recipient(&self.after)?;
-        if secret_recipient(&self.before).as_ref() == Some(&recipient) {
+        let recipient = origin_given_secret(&self.after)?;
+        if origin_given_secret(&self.before).as_ref() == Some(&recipient) {
             return None;
         }
 
@@ -353,7 +353,8 @@ impl SettingsEdit {
         Some(FieldError::new("signing", message))
     }
 
-    /// The new rule for keys, if the edit replaces `ordered` with an ordering key or `debounce`.
+    /// The new rule for ordering keys, if the edit replaces `ordered` with an ordering key or
+    /// `debounce`.
     fn rule_replacing_ordered(&self) -> Option<KeyRule> {
         if !self.before.ordered {
             return None;

@@ -28,7 +28,8 @@ const LIFETIME: Duration = Duration::from_secs(600);
 /// The length limit for the path to open after a sign-in. The path is stored, and unauthenticated
 /// clients choose it, so a longer path is ignored.
 const MAX_NEXT_BYTES: usize = 4096;
-/// The longest reason in the audit log: enough for our message and the provider's explanation.
+/// The maximum length of a reason in the audit log: enough for our message and the provider's
+/// explanation.
 const MAX_REASON_CHARS: usize = 800;
 /// The subject of the audit entries for failed sign-ins, unless the provider is at fault.
 const SUBJECT: &str = "single sign-on";
@@ -49,7 +50,8 @@ impl From<ProviderFailure> for Error {
     }
 }
 
-/// Why a step failed. The audit log gets more of a provider's failure than the page does.
+/// Why a step failed. A provider's failure is kept apart, because the audit log gets more of its
+/// details than the page does.
 #[derive(derive_more::From)]
 enum StepError {
     Provider(ProviderFailure),
@@ -289,7 +291,7 @@ async fn new_request(
     Ok(request)
 }
 
-/// Stores a request, and returns its cookie.
+/// Stores a pending sign-in, and returns its cookie.
 async fn save(
     context: &RequestContext,
     db: &Connection,
@@ -318,7 +320,7 @@ async fn admit(
     let connected_user = store::oidc::lock_user(db, &settings.issuer, &identity.subject).await?;
 
     let user_id = if let Some(invite_id) = request.invite_id {
-        let invite = signup::require_usable(store::invites::claim(db, invite_id).await?)?;
+        let invite = signup::require_usable(store::invites::lock(db, invite_id).await?)?;
         reject_other_owner(connected_user, invite.connects_user)?;
 
         let Some(user_id) = redeem_invite(context, db, &invite, &request, identity).await? else {
@@ -349,8 +351,8 @@ async fn admit(
     if connected_user.is_none() {
         end_other_access(context, db, &user, &request, identity).await?;
     }
-    // Records the sign-in, connects the user to this identity, and removes their password.
-    store::oidc::verify(db, user.id, settings, &identity.subject, password::NONE).await?;
+    // This also connects the user to this identity, and removes their password.
+    store::oidc::record_sign_in(db, user.id, settings, &identity.subject, password::NONE).await?;
 
     let session_id = context.caller.session_id();
     let session = session::begin(&context.state, db, &context.incoming, session_id, user).await?;

@@ -1,8 +1,8 @@
 //! Reads and verifies an ID token.
 //!
-//! `openidconnect` rejects a token if any standard claim has another type, such as a numeric
-//! `phone_number`. This module therefore has it check the claims on a copy of the token without the
-//! user's profile, and checks the signature on the original text.
+//! The crate `openidconnect` rejects a token if any standard claim has an unexpected type, such as
+//! a numeric `phone_number`. This module therefore lets the crate check the claims on a copy of the
+//! token without the user's profile, and checks the signature on the original text.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,5 +1,5 @@
-//! Copies the settings `required` and `recheck_after` of `inspector.oidc` to the database, so that
-//! they also apply to the tokens that ingest and subscribe accept.
+//! Copies the *policy*, which is the settings `required` and `recheck_after` of `inspector.oidc`,
+//! to the database, so that they also apply to the tokens that ingest and subscribe accept.
 
 use crate::accounts::store;
 use crate::config::LiveConfig;
@@ -46,7 +46,8 @@ impl StoredPolicy {
 
     /// Stores the policy at intervals, and never returns.
     ///
-    /// This undoes what an inspector with an outdated file has stored, such as during a rollout.
+    /// This undoes what an inspector with an outdated hooks.yaml has stored, such as during a
+    /// rollout.
     pub async fn restore_periodically(&self, config: &LiveConfig, pool: &Pool) {
         loop {
             tokio::time::sleep(RESTORE_EVERY).await;

@@ -23,7 +23,7 @@ use subtle::ConstantTimeEq;
 use url::Url;
 use uuid::Uuid;
 
-/// How long the provider's endpoints and keys are cached.
+/// How long the provider's endpoints and public keys are cached.
 const DISCOVERY_LIFETIME: Duration = Duration::from_secs(3600);
 /// An invalid signature makes the inspector fetch the provider's keys again, but at most this
 /// often.
@@ -35,7 +35,7 @@ const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 pub struct SignInSeed<'a>(#[debug(skip)] pub &'a str);
 
 impl SignInSeed<'_> {
-    /// The key under which the sign-in is stored.
+    /// The hash under which the pending sign-in is stored.
     pub fn hash(self) -> Vec<u8> {
         Sha256::digest(self.0).to_vec()
     }
@@ -61,7 +61,7 @@ pub struct OidcProvider {
 }
 
 impl OidcProvider {
-    /// Where the browser signs in.
+    /// The provider's URL at which the browser signs in.
     pub async fn authorization_url(
         &self,
         settings: &OidcSettings,

@@ -35,8 +35,8 @@ impl ProviderClient {
         })
     }
 
-    /// Fails unless the URL uses HTTPS. Plain HTTP is allowed only if both it and the issuer are on
-    /// loopback.
+    /// Fails unless the URL uses HTTPS. Plain HTTP is allowed only if both the URL and the issuer
+    /// are on loopback.
     pub fn check(&self, url: &Url) -> Result<(), ProviderFailure> {
         match url.scheme() {
             "https" => Ok(()),

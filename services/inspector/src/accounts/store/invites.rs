@@ -17,7 +17,8 @@ hooks_core::statements! {
 
     CLAIM = include_str!("invites_claim.sql");
 
-    /// Marks an invite as used by a user. Unused bootstrap invites end at the same time.
+    /// Marks an invite as used by a user. Unused *bootstrap* invites, which are for the first
+    /// administrator, end at the same time.
     CONSUME =
         "update hooks_relay.invites
          set consumed_at = now(), consumed_by = case when id = $id then $user_id::uuid end
@@ -80,8 +81,8 @@ pub(crate) async fn find(
     Ok(db.find(query!(FIND { code_hash })).await?)
 }
 
-/// Locks the invite until the end of the transaction.
-pub(crate) async fn claim(db: &Connection, id: Uuid) -> Result<Option<InviteState>, StoreError> {
+/// Reads the invite, and locks it until the end of the transaction.
+pub(crate) async fn lock(db: &Connection, id: Uuid) -> Result<Option<InviteState>, StoreError> {
     Ok(db.find(query!(CLAIM { id })).await?)
 }
 
@@ -151,7 +152,7 @@ pub(crate) async fn create(
     Ok(db.one(query).await?)
 }
 
-/// Invites older than `before`, newest first.
+/// Lists the invites that are older than `before`, newest first.
 pub(crate) async fn list(
     db: &Connection,
     consumed: Option<bool>,

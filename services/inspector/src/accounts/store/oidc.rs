@@ -1,4 +1,5 @@
-//! The SQL of single sign-on: pending sign-ins, the identities of users, and the policy.
+//! The SQL of single sign-on: pending sign-ins, the identities of users, and the policy, which says
+//! whether single sign-on is required and how long a sign-in stays valid.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
@@ -19,8 +20,7 @@ hooks_core::statements! {
          values ($cookie_hash, $invite_id, $session_id, $email, $next_path,
              now() + make_interval(secs => $lifetime_seconds))";
 
-    /// Deletes and returns the request of the cookie with the hash `$cookie_hash`, unless it has
-    /// expired.
+    /// Deletes and returns the pending sign-in whose cookie has this hash, unless it has expired.
     TAKE =
         "delete from hooks_relay.oidc_requests where cookie_hash = $cookie_hash and expires_at > now()
          returning invite_id, session_id, email, next_path";
@@ -31,7 +31,7 @@ hooks_core::statements! {
          where oidc_issuer = $issuer and oidc_subject = $subject for no key update";
 
     /// Records that a user has signed in at the provider, and when they must do so again.
-    VERIFY =
+    RECORD_SIGN_IN =
         "update hooks_relay.users
          set oidc_issuer = $issuer, oidc_subject = $subject, verified_at = now(),
              verified_until = now() + make_interval(secs => $recheck_seconds),
@@ -154,7 +154,7 @@ pub(crate) async fn lock_user(
 }
 
 /// Records that a user has signed in at the provider, and connects them to that identity.
-pub(crate) async fn verify(
+pub(crate) async fn record_sign_in(
     db: &Connection,
     user: Uuid,
     settings: &OidcSettings,
@@ -162,7 +162,7 @@ pub(crate) async fn verify(
     password_hash: &str,
 ) -> Result<(), StoreError> {
     let recheck_seconds = settings.recheck_after.as_secs_f64();
-    let query = query!(VERIFY {
+    let query = query!(RECORD_SIGN_IN {
         user_id: user,
         issuer: settings.issuer,
         subject,

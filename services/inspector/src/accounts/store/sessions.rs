@@ -97,7 +97,8 @@ pub(crate) async fn prolong(db: &Connection, id: Uuid, ttl: Duration) -> Result<
     Ok(())
 }
 
-/// Ends a session. With `owner`, only a session of that user. False if there was none.
+/// Ends a session. If `owner` is given, the session must belong to that user. Returns false if
+/// there was no such session.
 pub(crate) async fn delete(
     db: &Connection,
     id: Uuid,

@@ -76,7 +76,7 @@ pub struct TokenRecord<'a> {
     pub scopes: &'a [String],
     pub secret_hash: Vec<u8>,
     pub owner_id: Option<Uuid>,
-    /// None if it lasts until it is revoked.
+    /// How long the token is valid. None if it lasts until it is revoked.
     pub lifetime_seconds: Option<f64>,
     pub created_by: Option<Uuid>,
     /// The expiry of the token that creates this token. The new token expires no later.
@@ -87,7 +87,7 @@ pub struct TokenRecord<'a> {
 #[derive(Debug, Clone, FromRow)]
 pub struct TokenRights {
     pub is_admin: bool,
-    /// Also true for administrators.
+    /// Whether it has an operator's rights, which every administrator has too.
     pub is_operator: bool,
     /// The sources that it may read. None means all.
     pub reads: Option<Vec<String>>,
@@ -186,7 +186,8 @@ pub(crate) async fn get(db: &Connection, id: Uuid) -> Result<Option<Token>, Stor
     Ok(db.find(query!(GET { id })).await?)
 }
 
-/// Revokes a token. With `owner`, only a token of that user. False if there was nothing to revoke.
+/// Revokes a token. If `owner` is given, the token must belong to that user. Returns false if there
+/// was nothing to revoke.
 pub(crate) async fn revoke(
     db: &Connection,
     id: Uuid,

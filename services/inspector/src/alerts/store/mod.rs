@@ -95,7 +95,7 @@ pub(crate) async fn record(
 /// What the heartbeat depends on.
 #[derive(Debug, FromRow)]
 pub struct SignsOfLife {
-    /// False if another replica has overtaken this evaluation.
+    /// Whether this evaluation's result was stored. It isn't if another replica has overtaken it.
     pub is_evaluation_stored: bool,
     /// Whether an ingest process runs that reports no problem with storing.
     pub can_store: bool,

@@ -37,7 +37,7 @@ hooks_core::statements! {
     NAMES = include_str!("names.sql");
 }
 
-/// How many rows are read for one page if no index leads to the matching rows.
+/// The maximum number of rows that are read for one page if no index leads to the matching rows.
 const SCAN_LIMIT: i64 = 20_000;
 /// How much older a row may be than a row with a lower id. Time and id are set in one statement, so
 /// this only has to allow for a clock that was set back.

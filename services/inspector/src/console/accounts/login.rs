@@ -170,12 +170,12 @@ pub(super) fn continue_to(next: &str, signed_in: SignedIn) -> Response {
         .with_header("Set-Cookie", signed_in.browser_cookie)
 }
 
-/// Whether the sign-in links of `hooksctl dev` work here.
+/// Whether this inspector accepts the sign-in links of `hooksctl dev`.
 fn offers_link(context: &RequestContext) -> bool {
     context.state.dev.is_some() && !context.state.config.inspector.requires_oidc()
 }
 
-/// How to sign in to an inspector of `hooksctl dev`.
+/// Explains how to sign in to an inspector that `hooksctl dev` has started.
 fn link_hint(context: &RequestContext) -> Markup {
     let in_compose = context.state.dev.as_ref().is_some_and(|dev| dev.in_compose);
     let start = if in_compose {
@@ -198,7 +198,8 @@ fn link_hint(context: &RequestContext) -> Markup {
     }
 }
 
-/// The page behind a single-use sign-in link of `hooksctl dev`. It only shows a "Sign in" button.
+/// The page that a single-use sign-in link from `hooksctl dev` opens. It only shows a "Sign in"
+/// button.
 ///
 /// Opening the page doesn't use up the link, because browsers and chat programs prefetch links.
 pub(crate) async fn enter(context: RequestContext) -> Result<Response, Error> {

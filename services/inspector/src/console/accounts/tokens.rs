@@ -20,8 +20,8 @@ use maud::{Markup, html};
 use std::collections::HashMap;
 use uuid::Uuid;
 
-/// How many users are read to show the email addresses of token owners. Any further owners appear
-/// by their id.
+/// The maximum number of users that are read to show the email addresses of token owners. Any
+/// further owners appear by their id.
 const MAX_USERS: i64 = 500;
 const SECONDS_PER_DAY: i64 = 86_400;
 /// The lifetimes that the form offers, in days, with their labels.
@@ -121,7 +121,7 @@ pub fn table(tokens: &[Token], owners: Option<&Owners>, path: &str) -> Markup {
             @for token in tokens { tr {
                 td.lead { (token.name) }
                 td { (kind_label(token.kind)) }
-                td.wrap { (access(&token.scopes)) }
+                td.wrap { (access_text(&token.scopes)) }
                 @if let Some(owners) = owners { td data-l="owner" { (owner(token, owners)) } }
                 td data-l="created" { (time_ago(token.created_at)) }
                 td data-l="last used" { (time_ago_or(token.last_used_at, "never")) }
@@ -157,8 +157,8 @@ fn revoke_button(token: &Token, path: &str) -> Markup {
     }
 }
 
-/// What a token with these scopes may do.
-fn access(scopes: &[String]) -> String {
+/// Says what a token with these scopes may do.
+fn access_text(scopes: &[String]) -> String {
     let words = scopes.iter().map(|scope| match scope.as_str() {
         ADMIN_SCOPE => "Administration",
         ACCOUNT_SCOPE => "Acts as its owner",
@@ -342,7 +342,7 @@ pub(crate) async fn create_in(
 fn new_token_page(context: &RequestContext, list: TokenList, result: &CreatedToken) -> Response {
     let content = html! {
         (unknown_sources_note(context, &result.token.scopes))
-        (credential_in_body(&result.credential_in_body))
+        (credential_in_body_note(&result.credential_in_body))
         div.card {
             p { "Copy the token now. It is shown only once." }
             div.command { (copyable("secret", &result.plaintext)) }
@@ -372,7 +372,7 @@ pub fn unknown_sources_note(context: &RequestContext, scopes: &[String]) -> Mark
 
 /// Warns that these sources have a credential in the body of their events, which anybody who reads
 /// the events can see.
-pub fn credential_in_body(sources: &[String]) -> Markup {
+pub fn credential_in_body_note(sources: &[String]) -> Markup {
     html! {
         @if let Some(warning) = credential_in_body_warning(sources) { p.note.wait { (warning) } }
     }
@@ -382,7 +382,7 @@ pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
     create_in(&context, TokenList::All).await
 }
 
-/// Asks before a token of this list is revoked.
+/// Asks before a token is revoked. On the account page, it must be the caller's own token.
 pub(crate) async fn confirm_revoke_in(
     context: &RequestContext,
     list: TokenList,
@@ -400,7 +400,7 @@ pub(crate) async fn confirm_revoke_in(
         consequence: html! { "Whatever uses it loses its access. You cannot undo this." },
         facts: vec![
             ("Type", html! { (kind_label(token.kind)) }),
-            ("Access", html! { (access(&token.scopes)) }),
+            ("Access", html! { (access_text(&token.scopes)) }),
             ("Last used", time_ago_or(token.last_used_at, "never")),
         ],
         action: format!("{}/{id}/revoke", list.form_action()),

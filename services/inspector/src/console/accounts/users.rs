@@ -1,6 +1,6 @@
 //! Users and invites.
 
-use super::tokens::{credential_in_body, source_boxes, unknown_sources_note};
+use super::tokens::{credential_in_body_note, source_boxes, unknown_sources_note};
 use crate::accounts::tokens::credential_in_body_for;
 use crate::accounts::{invites, store, users};
 use crate::http::error::Error;
@@ -16,7 +16,7 @@ use hooks_inspector_api::accounts::{
 };
 use maud::{Markup, html};
 
-/// How many users, and how many invites, the page lists at most.
+/// The maximum number of users that the page lists. The same limit applies to invites.
 const MAX_ROWS: i64 = 500;
 const LIST: (&str, &str) = ("Users", "/users");
 
@@ -43,7 +43,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     exposed_sources.dedup();
 
     let content = html! {
-        (credential_in_body(&exposed_sources))
+        (credential_in_body_note(&exposed_sources))
         (unowned_tokens(&created_tokens))
         @for user in &users { (card(&context, user, None, &FormErrors::default())) }
         @if !open_invites.is_empty() {
@@ -256,7 +256,7 @@ fn link_page(
     let content = html! {
         (unknown_sources_note(context, &invite.sources))
         (note)
-        (credential_in_body(&invite.credential_in_body))
+        (credential_in_body_note(&invite.credential_in_body))
         div.card {
             p {
                 "Send this link to the user. It is shown only once, works once, and expires on "
@@ -369,7 +369,7 @@ pub(crate) async fn deactivate(context: RequestContext) -> Result<Response, Erro
     }
 }
 
-/// Shows the forms of one user with what was wrong with the input.
+/// Shows the forms of one user again, with the error in the input.
 async fn card_with_error(
     context: &RequestContext,
     id: uuid::Uuid,
@@ -387,7 +387,7 @@ async fn card_with_error(
 }
 
 /// Redirects to the list of users. If this user has created tokens without an owner, the list shows
-/// them, because such tokens keep their rights when the user's rights change.
+/// those tokens, because they keep their rights when the user's rights change.
 fn after_change(done: &str, user: uuid::Uuid, unowned: &[Token]) -> Response {
     let tokens = if unowned.is_empty() {
         String::new()

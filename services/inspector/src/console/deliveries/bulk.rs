@@ -26,10 +26,10 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
-/// How many deliveries can be selected for one request.
+/// The maximum number of deliveries that can be ticked for one request.
 const MAX_SELECTED: usize = 500;
 
-/// The parameter that asks for [`cancel_undelivered`].
+/// The query parameter that makes a cancellation use [`cancel_undelivered`].
 const UNDELIVERED: &str = "undelivered";
 
 fn selected_ids(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
@@ -50,7 +50,7 @@ fn selected_ids(form: &Pairs) -> Result<Vec<DeliveryId>, Error> {
     Ok(ids)
 }
 
-/// Parses which deliveries an action is for. The parameters are those of the list, so that the
+/// Parses which deliveries an action is for. It takes the same parameters as the list, so that the
 /// action affects the deliveries that the tab lists.
 fn parse_filter(query: &Pairs) -> Result<BulkFilter, Error> {
     let address = ListAddress::of(query);
@@ -104,7 +104,7 @@ fn parse_retry(query: &Pairs) -> Result<BulkFilter, Error> {
     })
 }
 
-/// The list that shows the deliveries of an action.
+/// The address of the list that shows the deliveries which the action is for.
 fn list_address(query: &Pairs) -> ListAddress {
     let address = ListAddress::filters_of(query);
     let tab = match address.value(Param::Tab) {
@@ -116,7 +116,7 @@ fn list_address(query: &Pairs) -> ListAddress {
 }
 
 /// The page on which the action began: the list, whose filters are in the form's URL, or the
-/// subscription. `word` and `total` make up the notice, such as `done=cancelled&n=5`.
+/// subscription. `word` and `total` select the success message, as in `done=cancelled&n=5`.
 fn path_back(context: &RequestContext, form: &Pairs, word: &str, total: i64) -> String {
     let notice = format!("done={word}&n={total}");
     let began_in_list = ListAddress::of(&context.query).has(Param::Tab);
@@ -452,7 +452,7 @@ async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> 
     let mut selected = store::deliveries::by_ids(db, ids).await?;
     selected.sort_by_key(|delivery| delivery.sequence);
 
-    // Newest first, because cancelling the head of a key lets the next delivery be sent.
+    // Newest first, because cancelling the head of an ordering key lets the next delivery be sent.
     let mut cancelled = 0;
     for delivery in selected.iter().rev() {
         match deliveries::cancel(db, actor, &delivery.id).await {
@@ -515,7 +515,7 @@ struct BulkPreview {
     /// Extra rows for the confirmation's list of facts.
     facts: Vec<(&'static str, Markup)>,
     count: i64,
-    /// How many of the deliveries are given up, if that was counted.
+    /// How many of the `count` deliveries are given up. None if they weren't counted by state.
     given_up: Option<i64>,
     oldest: Option<OffsetDateTime>,
     newest: Option<OffsetDateTime>,
@@ -561,7 +561,7 @@ impl BulkPreview {
     }
 
     /// The deliveries by state, such as `44 retrying, 5 given up`.
-    fn states(&self, filter: &BulkFilter) -> String {
+    fn states_text(&self, filter: &BulkFilter) -> String {
         let Some(given_up) = self.given_up else {
             return "All that are waiting, retrying or given up".to_owned();
         };
@@ -592,7 +592,7 @@ impl BulkPreview {
     ) -> Vec<(&'static str, Markup)> {
         let mut facts = Vec::new();
         if self.count > 0 {
-            facts.push(("Deliveries", html! { (self.states(filter)) }));
+            facts.push(("Deliveries", html! { (self.states_text(filter)) }));
         }
         if let Some((oldest, newest)) = self.oldest.zip(self.newest) {
             let period = html! {

@@ -34,7 +34,7 @@ pub fn is_shown_by_event(delivery: &Delivery, titles: &Titles) -> bool {
     !delivery.from_other_source && titles.get(&delivery.source, delivery.sequence).is_some()
 }
 
-/// The details of a delivery, folded.
+/// Renders the details of a delivery as a collapsed section.
 pub fn facts(detail: &DeliveryDetail) -> Markup {
     let delivery = &detail.delivery;
     let queue = &detail.queue;
@@ -75,7 +75,7 @@ pub fn test_delivery_path(subscription: &SubscriptionId, delivery: &DeliveryId) 
 }
 
 /// The page to return to after an action. That is the event or the test delivery if the action was
-/// started there, and otherwise the delivery. `done` names the notice to show.
+/// started there, and otherwise the delivery. `done` selects the success message.
 fn path_back(context: &RequestContext, delivery: &Delivery, done: Option<&str>) -> String {
     let list = ListAddress::of(&context.query);
     let query = list.query().with("done", done);

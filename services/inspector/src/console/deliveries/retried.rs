@@ -25,7 +25,7 @@ const MAX_ADDRESS_BYTES: usize = 2_000;
 /// The content of the parameter [`RETRIED`].
 #[derive(Serialize, Deserialize)]
 struct RetryParam {
-    /// How many deliveries the retry has queued.
+    /// The number of deliveries that the retry has queued.
     count: i64,
     /// How many deliveries were not queued, because newer events have replaced them.
     replaced: i64,
@@ -48,7 +48,7 @@ impl RetryParam {
     }
 }
 
-/// The address of a list with the outcome of a retry. It names as many deliveries as fit.
+/// The address of `list`, with a parameter that lists as many of the retried deliveries as fit.
 pub(super) fn outcome_path(list: &ListAddress, summary: &RetrySummary) -> String {
     for length in (0..=BATCH_EVENTS).rev() {
         let retried = RetryParam {

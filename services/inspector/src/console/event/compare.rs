@@ -20,11 +20,11 @@ use hooks_inspector_api::erasure::EventKey;
 use maud::{Markup, html};
 use std::collections::HashMap;
 
-/// How many fields of each event are compared.
+/// The maximum number of fields that are compared for each event.
 const MAX_FIELDS: usize = 5_000;
-/// How many rows each table shows.
+/// The maximum number of rows in each table.
 const MAX_ROWS: usize = 500;
-/// How much of a value is shown.
+/// Longer values are cut off.
 const MAX_VALUE_CHARS: usize = 500;
 /// How many earlier events are read to find one of the same type.
 const MAX_CANDIDATES: usize = 50;
@@ -216,7 +216,8 @@ fn parse_other(text: &str, event: &Event) -> Result<EventKey, Error> {
     })
 }
 
-/// Compares an event with the one in `with`, or else with the previous one of its type.
+/// Compares an event with the event in the parameter `with`, or else with the previous event of its
+/// type.
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let (mut event, body_bytes) = find(&context, MAX_BODY_BYTES).await?;
     context.state.schemes.mask_body(&mut event);

@@ -8,7 +8,8 @@ use hooks_inspector_api::shell::{can_quote, quoted, quoted_last};
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
-/// A body of this size or more is not put into the command, which reads it from a file instead.
+/// A body of this size or more is not put into the command. The command reads it from a file
+/// instead.
 const MAX_INLINE_BODY_BYTES: usize = 100_000;
 /// Headers that curl sets itself.
 const AUTOMATIC_HEADERS: [&str; 5] = [
@@ -44,7 +45,7 @@ pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Mark
 /// The `--data-raw` option with the body, or an empty string if the body is empty. None if the body
 /// is too long, is masked, or can't be quoted safely.
 fn inline_body(data: &EventData, is_masked: bool) -> Option<String> {
-    // Large bodies were not loaded, and a masked one is not what was received.
+    // Large bodies were not loaded, and a masked body is not what was received.
     if data.event.body.len() as i64 != data.body_bytes || is_masked {
         return None;
     }

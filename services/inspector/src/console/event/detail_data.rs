@@ -124,8 +124,8 @@ impl EventData {
         })
     }
 
-    /// The listeners that the event was or will be sent to. Whether a listener got events from
-    /// before it connected is not known.
+    /// The listeners that the event was or will be sent to. A listener that connected later and has
+    /// passed the event is left out, because nobody knows whether it got the event.
     pub fn targeted_listeners(&self) -> impl Iterator<Item = &Listener> {
         let event = &self.event;
         self.listeners_without_report().filter(|listener| {
@@ -168,7 +168,7 @@ impl EventData {
     }
 }
 
-/// The audit entries about an event. Only administrators get any.
+/// The audit log's entries about an event. Empty unless the caller is an administrator.
 async fn operator_actions(
     context: &RequestContext,
     db: &Connection,

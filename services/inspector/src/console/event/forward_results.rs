@@ -17,7 +17,7 @@ const WATCH_SECONDS: f64 = 60.0;
 #[derive(Debug)]
 pub struct VisibleResult {
     pub reported: ReportedResult,
-    /// Such as `Your laptop`.
+    /// The forwarder's display name, such as `Your laptop`.
     pub name: String,
     pub is_own: bool,
 }
@@ -25,7 +25,7 @@ pub struct VisibleResult {
 /// What has happened to an event on the laptops of developers.
 #[derive(Debug)]
 pub struct ForwardResults {
-    /// Oldest first.
+    /// The results of all forwarders, oldest first.
     pub results: Vec<VisibleResult>,
     /// The caller's last "Replay to my laptop", if no result has been reported for it.
     pub unanswered: Option<ForwardRequest>,
@@ -106,6 +106,7 @@ impl ForwardResults {
     }
 }
 
+/// Whether `result` is the forwarder's report about the replay that `request` asked for.
 fn answers(result: &ReportedResult, request: &ForwardRequest) -> bool {
     let is_same_forward = result.token_id == request.token_id && result.target == request.target;
     is_same_forward && result.is_replay && result.reported_at > request.requested_at

@@ -28,7 +28,7 @@ use uuid::Uuid;
 /// After this many seconds without a result, the page says why there may be none.
 const EXPLAIN_AFTER_SECONDS: f64 = 5.0;
 
-/// Finds the caller's forwarder that was chosen in the form of [`button`].
+/// Finds the caller's forwarder that was chosen in the form that [`button`] renders.
 pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Listener, Error> {
     let source = context.param("source");
     if !context.caller.visible_sources().covers(source) {
@@ -162,7 +162,7 @@ fn current_results(data: &EventData) -> Vec<&ReportedResult> {
 }
 
 fn failure_card(context: &RequestContext, event: &Event, result: &ReportedResult) -> ResultCard {
-    let text = html! { (outcome(result)) " " (old_signature_advice(context, event, result)) };
+    let text = html! { (outcome_text(result)) " " (old_signature_advice(context, event, result)) };
     let card = match error_of(result) {
         Some(ForwardError::Cancelled) => {
             ResultCard::new(Tone::Idle, html! { "Not sent to your laptop" }, text)
@@ -185,7 +185,7 @@ fn unanswered_card(data: &EventData, request: &ForwardRequest) -> ResultCard {
         );
     }
 
-    // `forward` reports once that nothing listens, and then waits silently.
+    // `hooksctl forward` reports only once that nothing is listening, and then waits silently.
     let is_receiver_down = data.forward_results.newest_own().iter().any(|result| {
         result.target == request.target && error_of(result) == Some(ForwardError::NotListening)
     });
@@ -215,7 +215,7 @@ fn error_of(result: &ReportedResult) -> Option<ForwardError> {
 }
 
 /// Describes a forward result in one sentence.
-pub fn outcome(result: &ReportedResult) -> String {
+pub fn outcome_text(result: &ReportedResult) -> String {
     let target = without_scheme(&result.target);
     if let Some(status) = result.status {
         return format!("{target} responded with {}.", status_text(status));

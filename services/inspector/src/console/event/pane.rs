@@ -46,7 +46,7 @@ pub struct Pane {
 }
 
 impl Pane {
-    /// Renders the workspace with this pane.
+    /// Renders the whole page: the list, with this pane beside it.
     pub fn page(self, context: &RequestContext, surrounding: SurroundingList<'_>) -> Response {
         let list = ListAddress::of(&context.query)
             .without(&[Param::Recipient])
@@ -104,7 +104,7 @@ impl Neighbours {
             return Ok(Self::default());
         }
 
-        // Without a valid filter, the neighbours are those of the whole list.
+        // Without a valid filter, look for the neighbours among all events.
         let filter = parse_filter(context, &address, 1).unwrap_or_default();
         let db = context.read_connection().await?;
         let visible = context.caller.visible_sources();

@@ -25,7 +25,7 @@ pub struct Payload<'a> {
     body: DisplayedBody,
     /// The views that suit the body, best first. Empty if the body is empty or too large to show.
     views: Vec<BodyView>,
-    /// The requested view, or else the best one.
+    /// The requested view, or else the best one. None if `views` is empty or `shows_curl` is set.
     view: Option<BodyView>,
     shows_curl: bool,
 }
@@ -173,7 +173,7 @@ impl<'a> Payload<'a> {
         }
     }
 
-    /// The tools that `payload.js` moves to the current line.
+    /// The buttons that `payload.js` moves to the current line of the JSON tree.
     fn line_tools(&self) -> Markup {
         let list = ListAddress::of_source(&self.data.event.source);
 

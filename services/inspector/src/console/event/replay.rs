@@ -44,7 +44,7 @@ pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> 
 pub(crate) async fn replay(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     let done = match form.get("to") {
-        // No notice is needed, because the page shows the forwarder's result.
+        // No success message is needed, because the page shows the forwarder's result.
         Some("laptop") => {
             let listener = forwarder::chosen(&context, &form).await?;
             listeners::replay(&context, Some(&listener)).await?;
@@ -64,7 +64,8 @@ pub(crate) async fn replay(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(path))
 }
 
-/// Replays the event to the form's subscriptions. Returns the name of the notice to show next.
+/// Replays the event to the form's subscriptions. Returns the value of `done`, which selects the
+/// message on the next page.
 async fn replay_to_subscriptions(
     context: &RequestContext,
     form: &Pairs,

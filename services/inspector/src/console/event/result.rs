@@ -4,7 +4,9 @@ use super::detail_data::EventData;
 use super::event_tab::EventTab;
 use super::forwarder;
 use crate::console::parts::guide::forward_command;
-use crate::console::parts::outcome::{ResultCard, buttons, card, has_failed, resume_hint, success};
+use crate::console::parts::outcome::{
+    ResultCard, buttons, card, has_failed, last_success, resume_hint,
+};
 use crate::console::subscriptions::status::blocker;
 use crate::http::{RequestContext, encode};
 use crate::push::status::StatusDetails;
@@ -23,17 +25,19 @@ use hooks_inspector_api::sources::Listener;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 
-/// How many cards are shown at first. The others are folded.
+/// The maximum number of cards that are shown at first. The others are collapsed.
 const MAX_CARDS: usize = 2;
-/// How many of the subscriptions that have the event are named. The others are counted.
+/// The maximum number of successful deliveries that get their own label. The rest appear as "3
+/// more".
 const MAX_CHIPS: usize = 5;
-/// How many subscriptions whose filter excludes the event are named. The others are counted.
+/// The maximum number of cards for subscriptions whose filter excludes the event. One more card
+/// counts the rest.
 const MAX_FILTERED: usize = 20;
 
 /// Renders a card for each result that needs an explanation, and a chip (a small label) for each
 /// plain success.
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
-    // A success with an expired signature gets a card too, because the handler may have dropped the
+    // A success with an expired signature gets a card too, because the handler may have ignored the
     // event.
     let (delivered, undelivered): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
         detail.delivery.is_delivered() && detail.stale_signature_seconds.is_none()
@@ -101,7 +105,7 @@ fn success_note(detail: &DeliveryDetail) -> String {
     if delivery.history_length() > 1 {
         return counted(delivery.history_length(), "attempt");
     }
-    success(detail)
+    last_success(detail)
         .map(|attempt| took(attempt.duration_ms))
         .unwrap_or_default()
 }
@@ -146,7 +150,7 @@ fn subscription_cards(
     let cards = cards
         .into_iter()
         .enumerate()
-        .map(|(index, (_, lack))| match lack {
+        .map(|(index, (_, reason))| match reason {
             // The retry in the first card is the main button of the page.
             MissingReason::Delivery(detail) => delivery_card(context, data, detail, index == 0),
             MissingReason::Backlog(subscription, status) => {

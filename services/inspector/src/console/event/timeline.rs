@@ -8,7 +8,7 @@ use super::forward_results::VisibleResult;
 use super::forwarder;
 use crate::audit::store::entries::AuditRow;
 use crate::console::parts::outcome::{
-    full_text, offer_to_record, replaced_by, response, response_preview, short_response,
+    full_text, offer_to_record, replaced_by, response_preview, response_text, short_response,
 };
 use crate::http::RequestContext;
 use crate::push::failure_groups::text_of;
@@ -27,13 +27,14 @@ use hooks_push_api::Outcome;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 
-/// How many of the newest items are shown at first. Earlier ones are folded.
+/// The maximum number of past items that are shown at first. Earlier items are collapsed.
 const MAX_RECENT_ITEMS: usize = 20;
 
 /// Something that happened, or is planned.
 #[derive(Debug)]
 struct TimelineItem {
-    /// None for the state of a listener, whose times are not recorded.
+    /// When it happened or is planned. None for a listener's item, because hooks doesn't record
+    /// when a listener gets an event.
     at: Option<OffsetDateTime>,
     /// The name and the CSS class of its icon.
     icon: (&'static str, &'static str),
@@ -49,7 +50,7 @@ struct RequestResult {
     /// A status code, or a word such as `timeout`.
     status: String,
     is_success: bool,
-    /// Such as `120 ms` for a single attempt, or `× 5` for a group.
+    /// The duration of a single attempt, such as `120 ms`, or the size of a group, such as `× 5`.
     duration_or_count: String,
     /// The request and the response.
     exchange: Markup,
@@ -93,7 +94,7 @@ impl TimelineItem {
 pub struct Timeline {
     received_at: OffsetDateTime,
     arrival: TimelineItem,
-    /// Oldest first.
+    /// What has happened since the arrival, oldest first.
     past: Vec<TimelineItem>,
     /// Planned attempts, and how far each listener has got.
     upcoming: Vec<TimelineItem>,
@@ -216,7 +217,7 @@ fn forward_result_item(result: &VisibleResult) -> TimelineItem {
         div {
             dt { "Response" }
             dd {
-                (forwarder::outcome(reported))
+                (forwarder::outcome_text(reported))
                 @if let Some(text) = &reported.response {
                     @let preview = response_preview(reported.status, text);
                     pre { (preview) } (full_text(text, &preview))
@@ -417,7 +418,7 @@ fn exchange(group: &[(i32, HistoryEntry<'_>)], details: Markup) -> Markup {
 }
 
 fn attempt_details(attempt: &Attempt) -> Markup {
-    let outcome = response(None, Some(attempt.outcome.into()), attempt.error_kind);
+    let outcome = response_text(None, Some(attempt.outcome.into()), attempt.error_kind);
 
     html! {
         div {

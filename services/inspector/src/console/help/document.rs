@@ -134,7 +134,7 @@ fn events<'a>(name: &str, markdown: &'a str) -> Vec<Event<'a>> {
     while let Some(mut event) = parser.next() {
         match &mut event {
             Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
-                if let Some(to) = address(name, dest_url) {
+                if let Some(to) = rewrite_link(name, dest_url) {
                     *dest_url = to.into();
                     events.push(event);
                 } else {
@@ -174,7 +174,7 @@ fn anchor(heading: &str) -> String {
 
 /// Converts a link in the document `from` into a path of the inspector. External links stay as they
 /// are. None if the link points to a file of the repository that is not served.
-fn address(from: &str, link: &str) -> Option<String> {
+fn rewrite_link(from: &str, link: &str) -> Option<String> {
     let base = Url::parse(&format!("file:///shared/docs/{from}")).ok()?;
     let target = base.join(link).ok()?;
     if target.scheme() != "file" {

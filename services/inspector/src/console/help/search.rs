@@ -6,9 +6,9 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-/// The most words that a query may have, because each word costs a pass over all documents.
+/// The maximum number of words in a query, because each word costs a pass over all documents.
 const MAX_WORDS: usize = 12;
-/// The most results that are shown: about three screens.
+/// The maximum number of results that are shown. They fill about three screens.
 const MAX_RESULTS: usize = 25;
 /// The length of an excerpt: about two lines.
 const EXCERPT_WORDS: usize = 30;

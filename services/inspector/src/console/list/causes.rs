@@ -17,7 +17,8 @@ use maud::{Markup, Render, html};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-/// How many subscriptions get a link to their causes. The menu of subscriptions has the others.
+/// The maximum number of subscriptions that get a link to their causes. The Subscription menu has
+/// the others.
 const MAX_SUBSCRIPTIONS: usize = 3;
 
 /// The causes of the newest failures. Empty except in the tab Failures with a subscription chosen.
@@ -93,7 +94,8 @@ impl Causes {
         };
 
         if view.has_search() {
-            // A finding links to a search, so leave a slot in which `findings.js` can show it.
+            // A finding links to a search, so leave an empty element in which `findings.js` can
+            // show the finding.
             return html! {
                 @if let Some(chosen) = &self.chosen {
                     div.why.card data-finding-of=(chosen.group.to_string()) {}

@@ -44,7 +44,7 @@ impl Count {
         self.number == 0 && !self.may_be_more
     }
 
-    /// Such as `49`, `1,000+` or `up to 12`.
+    /// The count as text, such as `49`, `1,000+` or `up to 12`.
     pub fn text(self) -> String {
         let number = grouped(self.number);
         if self.may_be_more {
@@ -68,7 +68,7 @@ impl Render for Count {
 #[derive(Debug)]
 pub(super) struct NewestUndelivered {
     pub failed: UndeliveredEntries,
-    /// Where to continue reading if there are more failures than those in `failed`.
+    /// Where to continue reading if `failed` doesn't hold all failures.
     pub next_part: Option<FailuresPart>,
     pub untried: UndeliveredEntries,
 }

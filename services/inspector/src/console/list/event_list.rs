@@ -100,7 +100,7 @@ pub(super) fn render(view: &ListView<'_>, list: &EventList, open: Option<&ListPo
         @if let Some(chosen) = &view.chosen {
             input type="hidden" name=(Param::Recipient.name()) value=(chosen.id);
         }
-        (head(view, page.times.first().copied()))
+        (line_above_rows(view, page.times.first().copied()))
         div.rows id="rows" {
             ol data-live=(stream.path) data-live-after=(stream.after) data-live-inserts[stream.inserts] {
                 @for (event, deliveries) in &events.rows { (rows.render(event, deliveries)) }
@@ -124,8 +124,8 @@ async fn read_below(
     events::list(db, &view.visible, &filter).await
 }
 
-/// The line above the rows. It shows the first row's day, or buttons while any rows are ticked.
-fn head(view: &ListView<'_>, first_at: Option<OffsetDateTime>) -> Markup {
+/// Shows the first row's day, or buttons while any rows are ticked.
+fn line_above_rows(view: &ListView<'_>, first_at: Option<OffsetDateTime>) -> Markup {
     let now = OffsetDateTime::now_utc();
     let at = first_at.unwrap_or(now);
     let date = at.format(format_description!("[day padding:none] [month repr:long]"));

@@ -18,9 +18,9 @@ use hooks_inspector_api::store::audit::{self, AuditEntry};
 use hooks_subscribe_api::export::{LineEndings, MEDIA_TYPE, OpenLine, open_line};
 use serde_json::json;
 
-/// Events per page of the list.
+/// The number of events that one query for the list reads.
 const PAGE_EVENTS: usize = 200;
-/// The total size of the bodies that are in memory together. A single event can be larger.
+/// Once the bodies in one part of the response exceed this size, the part takes no more events.
 const CHUNK_BYTES: i64 = 4 << 20;
 
 /// A part of the response. Its lines are encoded only when the client reads them.
@@ -39,7 +39,7 @@ pub(crate) async fn download(context: RequestContext) -> Result<Response, Error>
     filter
         .find_subscription(&*context.read_connection().await?, &visible)
         .await?;
-    record(&context, &filter).await?;
+    record_export(&context, &filter).await?;
 
     let runtime = context.state.runtime.clone();
     let export = ExportState {
@@ -75,8 +75,8 @@ pub(crate) async fn download(context: RequestContext) -> Result<Response, Error>
 
 /// Writes the audit row. This happens before the first byte is sent, so that an interrupted
 /// download is audited too.
-async fn record(context: &RequestContext, filter: &EventFilter) -> Result<(), Error> {
-    // Truncate the name, because it comes from the URL and need not be that of a real source.
+async fn record_export(context: &RequestContext, filter: &EventFilter) -> Result<(), Error> {
+    // Truncate the name, because it comes from the URL and need not be a real source's name.
     let source = filter.source.as_ref().map(|name| format!("{name:.100}"));
 
     // The text of a search is left out. It may be personal data, and an erasure doesn't remove

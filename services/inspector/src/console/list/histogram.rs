@@ -29,7 +29,7 @@ enum BarUnit {
 pub(super) struct Histogram {
     unit: BarUnit,
     bars: Bars,
-    /// How far back a search got, unless it has read everything.
+    /// The time at which a search stopped reading older events. None if it has read all events.
     searched_back_to: Option<OffsetDateTime>,
 }
 
@@ -125,7 +125,8 @@ impl Histogram {
         Ok(self)
     }
 
-    /// The successful attempts of the chosen subscription, if the bars cover the chosen period.
+    /// The number of successful attempts for the chosen subscription, if the bars cover the chosen
+    /// period.
     pub fn delivered_in_period(&self, view: &ListView<'_>) -> Option<i64> {
         if !self.covers_period(view) || view.chosen.is_none() {
             return None;

@@ -17,7 +17,7 @@ use crate::ui::list_address::{ListAddress, Param};
 use hooks_inspector_api::events::DeliverySummary;
 use maud::html;
 
-/// For how many events a page may request forward results at once. This many rows fill a tall
+/// The maximum number of events in one request for forward results. This many rows fill a tall
 /// screen, and even with the longest source names, the URL stays short enough for a proxy.
 const MAX_RESULT_EVENTS: usize = 64;
 
@@ -28,7 +28,7 @@ pub(super) struct LiveStream {
     pub path: String,
     /// The end of the event log when the page was rendered.
     pub after: StreamPosition,
-    /// Whether new events belong on this page. Otherwise, they are only counted.
+    /// Whether the browser inserts a row for each new event. Otherwise, it only counts new events.
     pub inserts: bool,
 }
 

@@ -15,7 +15,7 @@ pub(super) struct ListPage {
     pub is_first: bool,
     /// The address of the next page.
     pub next: Option<String>,
-    /// Why the search has found nothing.
+    /// Hints on why the search has found nothing. Empty if the page has rows.
     pub hints: Vec<SearchHint>,
 }
 

@@ -21,9 +21,10 @@ use maud::{Markup, Render, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-/// How many subscriptions the Subscription menu offers. Choosing a source narrows the menu.
+/// The maximum number of subscriptions in the Subscription menu. Choosing a source narrows the
+/// menu.
 const MAX_SUBSCRIPTIONS: usize = 200;
-/// How many event types the Type menu offers. Users can type in any other.
+/// The maximum number of event types in the Type menu. Users can enter any other type.
 const MAX_TYPES: usize = 12;
 
 /// The choices of the Period menu: the value of the parameter `last`, and its label.
@@ -81,8 +82,8 @@ pub(super) fn show(
         (period_chip(view))
     };
 
-    // The tabs Failures and Waiting have no live stream. They stay current by polling, which would
-    // cost too much during a search.
+    // The tabs Failures and Waiting get no stream of new events. They stay current by polling,
+    // which would cost too much during a search.
     let stays_current = view.tab.lists_events() || !view.has_search();
     let buttons = html! {
         @if stays_current {
@@ -160,7 +161,7 @@ pub(super) fn actions(view: &ListView<'_>, page: &ListPage, class: &str) -> Mark
     } }
 }
 
-/// Offers administrators to create a subscription whose filter is the current search.
+/// A link with which administrators can create a subscription whose filter is the current search.
 pub(super) fn subscribe_link(view: &ListView<'_>) -> Markup {
     let text = view.address.get(Param::Search).unwrap_or_default();
     let is_filter = Search::parse(text).is_ok_and(|search| search.is_filter());

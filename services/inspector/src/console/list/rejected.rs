@@ -22,8 +22,8 @@ enum Rows<'a> {
     Requests(&'a str, Vec<RejectedRequest>),
 }
 
-/// The rejected requests of all sources or of one, grouped by cause. `?cause=` lists those of one
-/// cause.
+/// The rejected requests of all sources or of one, grouped by cause. `?cause=` lists the requests
+/// with one cause.
 pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
     let source = address.text(Param::Source)?;

@@ -17,14 +17,14 @@ use hooks_core::db::Connection;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-/// The limit for counting backlogs during a search or within a period, when their events have to be
-/// read one by one.
+/// The maximum number of backlog events that are counted if the list has a search or a time period,
+/// because each event then has to be read.
 const MAX_COUNTED_BACKLOG: usize = 200;
-/// How many matches of a search are counted for each of the tabs All, Failures and Waiting. The
-/// three counts together cost about as much as the API's largest page.
+/// The maximum number of search matches that are counted for each of the tabs All, Failures and
+/// Waiting. The three counts together cost about as much as the API's largest page.
 const MAX_COUNTED_MATCHES: usize = 300;
 /// The query parameter that asks for the counts of a search's matches. Counting runs the search
-/// again, so the page's script loads the counts after the list.
+/// again, so the page's JavaScript loads the counts after the list.
 const COUNTS: &str = "counts";
 
 /// The tabs that are always shown if the list can have deliveries. Any other tab appears only while
@@ -82,7 +82,8 @@ pub(super) struct ListSummary {
     is_deferred: bool,
     pub outcome: Option<RetryOutcome>,
     histogram: Option<Histogram>,
-    /// How many rows the current tab has, if that is known and they need several pages.
+    /// The number of rows in the current tab. None if it is unknown, or if all rows fit on one
+    /// page.
     pub total: Option<Count>,
 }
 
@@ -251,8 +252,8 @@ async fn count_rejected(view: &ListView<'_>, db: &Connection) -> Result<Option<C
     Ok(Some(Count::exactly(count)))
 }
 
-/// Counts the events of the chosen period from the sampled event counters. Those go back one week
-/// and are kept per source, so there is no count for an earlier start or for a subscription.
+/// Counts the events of the chosen period from the sampled event counters. The samples go back one
+/// week and are kept per source, so there is no count for an earlier start or for a subscription.
 async fn count_all(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>, Error> {
     let oldest_sampled = OffsetDateTime::now_utc() - Duration::WEEK - Duration::MINUTE;
     let Some(from) = view.filter.from.filter(|from| *from >= oldest_sampled) else {

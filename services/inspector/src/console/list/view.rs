@@ -26,8 +26,8 @@ pub(super) struct ListView<'a> {
     /// The parsed filters, without the paging cursor.
     pub filter: EventFilter,
     pub visible: VisibleSources,
-    /// The heads of the visible sources. They are read before the rows, so that the live stream may
-    /// repeat an event but never skips one.
+    /// The heads of the visible sources. They are read before the rows, so that the stream of new
+    /// events may repeat an event but never skips one.
     pub heads: Vec<SourceHead>,
     /// The subscriptions whose deliveries the caller may see.
     pub subscriptions: Vec<Subscription>,

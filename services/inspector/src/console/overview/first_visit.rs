@@ -31,7 +31,7 @@ use time::{Duration, OffsetDateTime};
 
 /// The source that `hooksctl dev` and Compose come with. Its events are tests.
 const DEMO_SOURCE: &str = "demo";
-/// How many providers get a button.
+/// The number of providers that get a button in the last step.
 const OFFERED_PROVIDERS: usize = 3;
 /// How many of the newest events the page lists.
 const MAX_ROWS: usize = 5;
@@ -56,8 +56,8 @@ impl<'a> FirstVisit<'a> {
     /// Reads the progress. None if the caller is not an administrator, or the first visit has
     /// ended.
     ///
-    /// Once all steps are done, this records the end in the database. Otherwise the steps would
-    /// return when the data that shows them as done expires.
+    /// Once all steps are done, this records in the database that the first visit has ended.
+    /// Otherwise the steps would return when the data that shows them as done expires.
     pub async fn read(
         context: &'a RequestContext,
         sources: &'a [Source],

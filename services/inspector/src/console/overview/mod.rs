@@ -31,7 +31,7 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
-/// How many sources the page shows.
+/// The maximum number of sources that the page shows.
 const MAX_SOURCES: usize = 8;
 
 /// Everything that the page shows, as far as the caller may see it.
@@ -39,7 +39,7 @@ struct RelayStatus {
     period: Period,
     overview: Overview,
     sources: Vec<Source>,
-    /// Events per source in the period.
+    /// The number of events that each source received in the period.
     received: HashMap<String, i64>,
     /// Whether `received` may be too low, because the sampled counts don't cover the whole period.
     is_partial: bool,
@@ -155,7 +155,8 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, "Overview", periods, content))
 }
 
-/// The sources to show. Sources with a problem come first, then those with the newest events.
+/// The sources to show. Sources with a problem come first, followed by the sources with the newest
+/// events.
 fn listed_sources<'a>(sources: &'a [Source], problems: &Problems) -> Vec<&'a Source> {
     let mut listed = Vec::from_iter(sources);
     listed.retain(|source| {

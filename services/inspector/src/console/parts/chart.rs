@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use std::ops::Range;
 use time::{Duration, OffsetDateTime};
 
-/// The attempts of the period that a page shows.
+/// The attempts in one time period, from which a page draws its plots and numbers.
 pub struct AttemptChart {
     period: Period,
     axis: Axis,

@@ -17,7 +17,7 @@ pub fn readable_fact(fact: &str) -> String {
 pub struct FactColumns {
     /// All facts except the amount.
     pub about: String,
-    /// Empty unless the last fact is a sum of money.
+    /// The last fact if it is a sum of money, and otherwise empty.
     pub amount: Markup,
 }
 

@@ -1,4 +1,5 @@
-//! The failures of a subscription, grouped by cause, as its page and the workspace show them.
+//! The failures of a subscription, grouped by cause, as its page and the list of events (the
+//! *workspace*) show them.
 //!
 //! A *cause* is a status or an error such as `timeout`, and may be split into several *groups* by
 //! the text of the response. A *finding* says what the failing events have in common. The card only
@@ -14,7 +15,7 @@ use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, Render, html};
 
-/// How many groups a subscription's page shows. The others are folded.
+/// The maximum number of groups that a subscription's page shows. The others are collapsed.
 pub const MAX_OPEN: usize = 3;
 
 /// The page on which a [`CauseCard`] is shown.

@@ -1,5 +1,6 @@
 //! Describes a group of failures in words. A URL identifies the group by error keys, which are
-//! hashes and tell a person nothing, so the description quotes an example of each error.
+//! hashes of the errors and tell a person nothing, so the description quotes an example of each
+//! error.
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -17,7 +18,7 @@ const NO_EXAMPLE: &str = "An error that no recent failure has";
 #[derive(Debug)]
 pub struct NamedGroup {
     pub group: FailureGroup,
-    /// The newest headline for each of the group's keys.
+    /// For each of the group's error keys, a one-line summary of the newest error with that key.
     headlines: Vec<String>,
 }
 

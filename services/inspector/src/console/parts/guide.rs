@@ -97,7 +97,7 @@ pub fn notes(preset: Preset) -> Markup {
     section(&format!("About webhooks from {}", preset.title), list)
 }
 
-/// The keys of the settings that a preset needs in addition to its name.
+/// The names of the settings that a source needs in addition to this preset.
 pub fn missing_settings(context: &RequestContext, preset: &str) -> Vec<String> {
     let settings = VerifierSettings {
         verifier: preset.into(),
@@ -188,7 +188,7 @@ fn has_public_address(source: &Source) -> bool {
     url.is_some_and(|url| !is_loopback(&url))
 }
 
-/// How providers can reach a relay that has no public address.
+/// Explains how providers can reach a relay that has no public address.
 pub fn public_address_hint(context: &RequestContext, source: &Source) -> Markup {
     if context.state.config.ingest_url.is_some() || has_public_address(source) {
         return html! {};
@@ -203,7 +203,7 @@ pub fn public_address_hint(context: &RequestContext, source: &Source) -> Markup 
     } }
 }
 
-/// How to give ingest a public address, and tell hooks about it.
+/// Explains how to give ingest a public address, and where to configure that address.
 pub fn ways_to_a_public_address(context: &RequestContext) -> Markup {
     let local_url = local_ingest(context).unwrap_or("http://localhost:8080");
     html! {

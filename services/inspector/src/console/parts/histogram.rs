@@ -3,7 +3,7 @@
 use crate::events::EventFilter;
 use crate::http::error::Error;
 use crate::sources::api::sources::count_received;
-use crate::sources::series::TOTAL;
+use crate::sources::series::{EVENT_COUNT, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::store::sources::SourceHead;
 use crate::ui::list_address::{ListAddress, Param};
@@ -28,7 +28,7 @@ const MARGIN: f64 = 0.11;
 #[derive(Debug)]
 pub struct Bar {
     slot: Range<OffsetDateTime>,
-    /// Events, or successful attempts.
+    /// The number of events, or of successful attempts if the bars count attempts.
     pub count: i64,
     pub failed: i64,
     /// When the counted events arrived. If the bar counts attempts, their events may have arrived
@@ -50,7 +50,7 @@ pub struct Bars {
     span: Period,
     pub axis: Axis,
     all: Vec<Bar>,
-    /// Whether they count attempts instead of events.
+    /// Whether the bars count attempts instead of events.
     pub counts_attempts: bool,
 }
 
@@ -100,11 +100,11 @@ impl Bars {
         let (series, counters): (_, Vec<(&str, i64)>) = if is_whole_relay {
             (
                 TOTAL,
-                vec![("sequence", heads.iter().map(|head| head.events).sum())],
+                vec![(EVENT_COUNT, heads.iter().map(|head| head.events).sum())],
             )
         } else {
             (
-                "sequence",
+                EVENT_COUNT,
                 heads
                     .iter()
                     .map(|head| (head.source.as_str(), head.events))

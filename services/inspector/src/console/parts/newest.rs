@@ -1,4 +1,4 @@
-//! The newest events of a source or a subscription, in the rows of the workspace.
+//! The newest events of a source or a subscription, in the same rows as the list of events uses.
 
 use super::own_forward_results::OwnForwardResults;
 use super::rows::EventRows;

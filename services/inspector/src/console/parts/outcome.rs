@@ -19,7 +19,8 @@ use time::OffsetDateTime;
 
 /// How many lines of a response are shown at first, so that Retry stays on a phone's screen.
 const PREVIEW_LINES: usize = 3;
-/// How many characters these lines may have together, besides a headline.
+/// The maximum number of characters in those lines, not counting the *headline*, which is the
+/// one-line summary of an error.
 const PREVIEW_CHARACTERS: usize = 200;
 
 /// The tone of a delivery's state.
@@ -42,7 +43,7 @@ pub fn delivery_tone(delivery: &Delivery) -> Tone {
 
 /// What a receiver did, worded to follow its name or "It": `responded with 503`,
 /// `refused the connection`.
-pub fn response(
+pub fn response_text(
     status: Option<i32>,
     outcome: Option<LastOutcome>,
     error_kind: Option<ErrorKind>,
@@ -149,7 +150,7 @@ pub fn card(detail: &DeliveryDetail) -> ResultCard {
         DeliveryState::Pending | DeliveryState::Failed => return undelivered_card(detail, &name),
         DeliveryState::Delivered => (
             "Delivered to ",
-            html! { @if let Some(last) = success(detail) { "It took " (took(last.duration_ms)) "." } },
+            html! { @if let Some(last) = last_success(detail) { "It took " (took(last.duration_ms)) "." } },
         ),
         DeliveryState::Cancelled if delivery.delivered_before_cancel => {
             ("Delivered to ", html! { "A later replay was cancelled." })
@@ -170,7 +171,7 @@ pub fn card(detail: &DeliveryDetail) -> ResultCard {
 }
 
 /// The last successful attempt of a delivery.
-pub fn success(detail: &DeliveryDetail) -> Option<&Attempt> {
+pub fn last_success(detail: &DeliveryDetail) -> Option<&Attempt> {
     let mut attempts = detail.attempt_history.iter();
     attempts.rfind(|attempt| attempt.outcome == Outcome::Succeeded)
 }
@@ -215,19 +216,19 @@ fn last_failure(detail: &DeliveryDetail) -> Option<String> {
     let delivery = &detail.delivery;
 
     if let Some(reason) = &detail.queue.unsent_reason {
-        return Some(format!("No request was sent: {}", full_stop(reason)));
+        return Some(format!("No request was sent: {}", with_full_stop(reason)));
     }
     if let Some(300..400) = delivery.last_status
         && let Some(error) = &delivery.last_error
     {
-        return Some(format!("Last attempt: {}", full_stop(error)));
+        return Some(format!("Last attempt: {}", with_full_stop(error)));
     }
 
     // For any other reason of failure, the status message says what happened.
     if !matches!(delivery.failure, None | Some(FailureReason::Exhausted)) {
         return None;
     }
-    let description = response(
+    let description = response_text(
         delivery.last_status,
         delivery.last_outcome,
         delivery.last_error_kind,
@@ -272,7 +273,8 @@ fn beginning(text: &str) -> String {
     start
 }
 
-/// Renders a response as it was recorded, folded. Empty if its preview shows everything.
+/// Renders a response as it was recorded, in a collapsed section. Empty if its preview shows
+/// everything.
 pub fn full_text(response: &str, preview: &str) -> Markup {
     html! { @if preview != response.trim() {
         details { summary { "Show all" } pre.small tabindex="0" { (response) } }
@@ -289,7 +291,7 @@ pub fn error_block(text: Option<&str>) -> Markup {
     } }
 }
 
-/// Offers administrators to turn on the recording of responses, unless it is already on.
+/// Shows administrators a link that turns on the recording of responses, unless it is already on.
 pub fn offer_to_record(context: &RequestContext, subscription: &Subscription) -> Markup {
     let is_recorded = subscription.settings.recorded_response_bytes > 0
         || context.state.config.push.record_error_responses;
@@ -303,7 +305,7 @@ pub fn offer_to_record(context: &RequestContext, subscription: &Subscription) ->
     } } }
 }
 
-fn full_stop(text: &str) -> String {
+fn with_full_stop(text: &str) -> String {
     format!("{}.", text.trim_end_matches('.'))
 }
 

@@ -16,7 +16,8 @@ use std::collections::BTreeSet;
 /// The caller's own forward results for the listed events whose source has no subscription.
 #[derive(Debug, Default)]
 pub struct OwnForwardResults {
-    /// An event without a result is only included while the caller forwards its source.
+    /// One item for each event. An event without a result has an item only while the caller
+    /// forwards its source.
     pub results: Vec<OwnResult>,
     /// The URLs to which the caller is forwarding these events' sources right now.
     targets: BTreeSet<String>,
@@ -81,7 +82,7 @@ impl OwnForwardResults {
         !self.targets.is_empty()
     }
 
-    /// Says beside the tabs whose results the rows show.
+    /// The note beside the tabs, which says that the rows show results from the caller's laptop.
     pub fn caption(&self) -> Markup {
         let class = if self.is_connected() { "good" } else { "quiet" };
 

@@ -4,7 +4,7 @@
 use crate::http::{RequestContext, encode};
 use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
-use crate::ui::layout::finding;
+use crate::ui::layout::status_line;
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, grouped, prose, time_ago};
@@ -13,12 +13,12 @@ use hooks_inspector_api::problems::{
 };
 use maud::{Markup, html};
 
-/// How many problems a list shows at once.
+/// The maximum number of problems that a list shows at first. The others are collapsed.
 const MAX_LINES: usize = 5;
-/// How many errors are shown below a problem's line.
+/// The maximum number of errors below a problem's line.
 const MAX_ERRORS: usize = 3;
-/// How many problems a list shows once it is unfolded. The lists of sources and subscriptions show
-/// the rest.
+/// The maximum number of problems that a list shows once it is expanded. The lists of sources and
+/// subscriptions show the rest.
 const MAX_UNFOLDED: usize = 30;
 
 /// Whether requests fail, but not yet for long enough to need attention.
@@ -81,7 +81,7 @@ fn hidden_heading(total: usize) -> Markup {
 fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
     let total = listed.len();
     // Urgent problems and brief failures each have their own limit, so that brief failures never
-    // displace a problem that needs attention.
+    // crowd out a problem that needs attention.
     let (mut urgent, mut brief) = (0, 0);
     listed.retain(|problem| {
         let count = if problem.needs_attention() {
@@ -167,7 +167,7 @@ fn link_text(problem: &Problem) -> &'static str {
     }
 }
 
-/// A problem with its advice, as a line of a `ul.findings`. A problem of the relay itself begins
+/// A problem with its advice, as a line of a `ul.status-lines`. A problem of the relay itself begins
 /// with the name of the affected component.
 pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
     let subject = &problem.subject;
@@ -175,7 +175,7 @@ pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
         @if subject.kind == SubjectKind::Relay { strong { (subject.name) } ": " }
         (text(problem))
     } };
-    finding(
+    status_line(
         tone(problem),
         words,
         remedy(context, problem).unwrap_or_default(),

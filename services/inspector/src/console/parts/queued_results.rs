@@ -64,7 +64,7 @@ impl QueuedEvents {
 pub struct QueuedResults {
     /// The results for each pair of subscription and source that the caller may act on.
     pub batches: Vec<BatchResults>,
-    /// How many deliveries were asked for, including those that could not be read.
+    /// The number of deliveries whose results were requested, even if they could not be read.
     requested: i64,
 }
 
@@ -91,7 +91,8 @@ impl QueuedResults {
         Ok(())
     }
 
-    /// A subscription whose first attempts a replay should wait for.
+    /// A subscription that is still making its first attempts, so that the replay's next batch must
+    /// wait.
     pub fn waiting_for(&self) -> Option<BusySubscription> {
         self.batches.iter().find_map(BatchResults::waiting_for)
     }
@@ -178,7 +179,7 @@ pub struct OutcomeCard<'a> {
     pub failed_words: &'static str,
     /// Whether the page waits for more results.
     pub is_sending: bool,
-    /// Whether the tally covers only the first of the queued deliveries.
+    /// Whether more deliveries were queued, or will be, than the tally covers.
     pub is_partial: bool,
     /// The address of the page without the card.
     pub dismiss: Option<String>,

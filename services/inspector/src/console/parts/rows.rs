@@ -36,7 +36,7 @@ pub struct Row<'a> {
     pub is_open: bool,
     pub name: String,
     pub facts: &'a [String],
-    /// The subscription, if the list has several.
+    /// The name of the delivery's subscription, if the list shows several subscriptions.
     pub recipient: Option<&'a str>,
     pub result: RowResult,
 }
@@ -50,7 +50,7 @@ pub struct RowResult {
     pub state: String,
     /// The visible text beside the icon. None for a successful delivery.
     pub words: Option<Markup>,
-    /// The CSS class of these words.
+    /// The CSS class of `words`.
     pub class: &'static str,
 }
 
@@ -82,7 +82,7 @@ impl RowResult {
         }
     }
 
-    /// What the caller's own `forward` has reported.
+    /// The result that the caller's own forwarder has reported.
     fn of_forwarder(result: &OwnResult) -> Self {
         let local = |icon: (&'static str, &'static str), words: &str| Self {
             icon,
@@ -91,7 +91,7 @@ impl RowResult {
             class: "local",
         };
 
-        // Reports can be dropped or expire, so a missing result doesn't mean "not sent".
+        // Reports can be lost or expire, so a missing result doesn't mean "not sent".
         let Some(duration_ms) = result.duration_ms else {
             return local(("inbox", "quiet"), "No result");
         };

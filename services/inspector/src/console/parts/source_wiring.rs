@@ -101,7 +101,7 @@ impl<'a> Wiring<'a> {
         let length = period::length(period);
 
         let db = context.connection().await?;
-        let sampled = series::span(&db, "event_count", &names, period).await?;
+        let sampled = series::span(&db, series::EVENT_COUNT, &names, period).await?;
         let span = SampledSpan::fitted(length, Some(sampled.from), SPARK_POINTS);
 
         let only = if names.len() == 1 {
@@ -115,7 +115,7 @@ impl<'a> Wiring<'a> {
 
         let mut wirings = Vec::new();
         for &source in sources {
-            let rate = series::rate(&db, "event_count", &[&source.name], span).await?;
+            let rate = series::rate(&db, series::EVENT_COUNT, &[&source.name], span).await?;
             wirings.push(Self {
                 source,
                 detail,
@@ -342,7 +342,7 @@ impl StatusCell<'_> {
     }
 }
 
-/// Who sends the events of a source, and when the last one arrived.
+/// Says who sends the events of a source, and when the last event arrived.
 fn sender_and_age(source: &Source) -> Markup {
     let sender = match source.verifier.as_deref() {
         Some("publish") => Some("Your application"),

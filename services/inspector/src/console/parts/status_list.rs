@@ -19,7 +19,7 @@ pub struct StatusRow {
     pub subscription: ListedSubscription,
     /// Its most urgent problem.
     pub problem: Option<Problem>,
-    /// What has not been delivered, such as `44 retrying, 5 given up`. May be empty.
+    /// The undelivered events in words, such as `44 retrying, 5 given up`. Empty if there are none.
     undelivered: String,
 }
 
@@ -43,7 +43,7 @@ fn most_urgent<'a>(problems: &'a Problems, source: Option<&str>) -> Vec<&'a Subs
 }
 
 /// Describes a subscription's undelivered events, such as `44 retrying, 5 given up`.
-fn undelivered(facts: &SubscriptionFacts) -> String {
+fn undelivered_text(facts: &SubscriptionFacts) -> String {
     let mut parts = Vec::new();
 
     let retrying = facts.retrying_now();
@@ -88,7 +88,7 @@ impl StatusRow {
             let problem = problems.of_subscription(&subscription.id).next().cloned();
             rows.push(Self {
                 problem,
-                undelivered: facts.map(undelivered).unwrap_or_default(),
+                undelivered: facts.map(undelivered_text).unwrap_or_default(),
                 subscription,
             });
         }

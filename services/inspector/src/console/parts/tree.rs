@@ -27,7 +27,7 @@ const MAX_DEPTH: usize = 4;
 const SUBJECT_DEPTH: usize = 2;
 /// Longer values get no search, because the value and its path must fit into the search box.
 const MAX_SEARCHED_BYTES: usize = 300;
-/// Longer paths can't be an ordering key, so they aren't worked out.
+/// Longer paths can't be an ordering key, so their lines get no path.
 const MAX_PATH_BYTES: usize = 256;
 
 /// The Unix times that get a date, in seconds: from 2001 to 2100.
@@ -69,8 +69,8 @@ struct JsonLine<'a> {
     sent: Option<Node<'a>>,
     depth: usize,
     is_last: bool,
-    /// Whether this member, or one that contains it, is followed by a member of the same name.
-    /// Filters only see the last member with a name.
+    /// Whether this member, or one that contains it, is followed by a member of the same name. If a
+    /// name is repeated, filters only see the last member with that name.
     is_shadowed: bool,
 }
 
@@ -120,6 +120,7 @@ impl<'a> JsonLine<'a> {
 struct TreeRenderer {
     /// The names that lead to the current value. The elements of a list have the path of the list.
     members: Vec<String>,
+    /// A cache of the results of [`Self::path`], by the value of `members`.
     paths: HashMap<Vec<String>, Option<String>>,
 }
 

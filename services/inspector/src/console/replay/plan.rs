@@ -22,7 +22,7 @@ use maud::html;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// How long a plan may count: a third of the time limit of a request.
+/// How long this page may spend counting events. It is a third of a request's time limit.
 const COUNT_TIME: Duration = Duration::from_secs(10);
 
 /// What each subscription of a source would get.
@@ -30,8 +30,8 @@ const COUNT_TIME: Duration = Duration::from_secs(10);
 struct ReplayPlan {
     subscriptions: Vec<Subscription>,
     forecasts: Forecasts,
-    /// The sequences that the replay covers. They are fixed now, so that it leaves out later
-    /// events.
+    /// The sequences that the replay covers. They are fixed now, so that the replay leaves out
+    /// events that arrive later.
     range: Option<EventRange>,
 }
 

@@ -32,7 +32,7 @@ pub(super) struct ReplayProgress {
     subscriptions: ReplayTargets,
     ignore_filter: bool,
     next_sequence: i64,
-    /// None before the first batch and after the last.
+    /// Where the next batch continues. None before the first batch and after the last.
     cursor: Option<String>,
     totals: ReplayTotals,
     /// The results of all batches but the latest.
@@ -56,7 +56,7 @@ pub(super) async fn show(
     progress_page(context, progress, &latest, None).await
 }
 
-/// The initial state of a replay, from the choices in the form of the plan page.
+/// The initial state of a replay, from the form on the confirmation page (`plan.rs`).
 fn begin(form: &Pairs) -> Result<ReplayProgress, Error> {
     let number = |name| {
         let number = form.number(name, 1, i64::MAX)?;
@@ -207,7 +207,8 @@ async fn progress_page(
 ) -> Result<Response, Error> {
     let recipients = recipients(context, progress).await?;
 
-    // The plan has converted the time period into a range of sequences, so drop the period.
+    // The confirmation page has converted the time period into a range of sequences, so drop the
+    // period.
     let address = ListAddress::filters_of(&context.query)
         .without(&Param::PERIOD)
         .without(&[Param::Cause]);

@@ -8,10 +8,11 @@ use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, BulkReplay, EventRange};
 use hooks_inspector_api::events::SearchQuery;
 use maud::{Markup, html};
 
-/// The most events that can be ticked. Their ids, such as `orders/17`, must fit into a 64 KiB form.
+/// The maximum number of events that can be ticked. Their names, such as `orders/17`, must fit into
+/// a form of 64 KiB.
 const MAX_EVENTS: usize = BATCH_EVENTS;
 
-/// Reads the source and the sequence in `orders/17`.
+/// Splits an event's name, such as `orders/17`, into its source and its sequence.
 fn parse_event_name(name: &str) -> Option<(String, i64)> {
     let (source, number) = name.rsplit_once('/')?;
     let sequence = number.parse().ok()?;
@@ -22,17 +23,18 @@ fn parse_event_name(name: &str) -> Option<(String, i64)> {
     Some((source.to_owned(), sequence))
 }
 
-/// The source and the sequence of each event that was selected in the list.
+/// The source and the sequence of each event that was ticked in the list. Each ticked row sends its
+/// event's name in the field `id`.
 pub fn chosen_events(pairs: &Pairs) -> Result<Vec<(String, i64)>, Error> {
-    let ids: Vec<_> = pairs
+    let events: Vec<_> = pairs
         .all("id")
         .map(parse_event_name)
         .collect::<Option<_>>()
         .ok_or(Error::NotFound("event"))?;
 
-    match ids.len() {
+    match events.len() {
         0 => Err(Error::invalid("select at least one event")),
-        1..=MAX_EVENTS => Ok(ids),
+        1..=MAX_EVENTS => Ok(events),
         _ => Err(Error::invalid(format!(
             "select at most {MAX_EVENTS} events"
         ))),
@@ -50,8 +52,9 @@ pub(super) fn ranges_of(mut sequences: Vec<i64>) -> Vec<EventRange> {
     .collect()
 }
 
-/// A replay request with the list's filters, except for the time period. The plan converts the
-/// period into a range of sequences.
+/// A replay request with the list's filters, except for the time period. The period is left out
+/// because the confirmation page (`plan.rs`) converts it into a range of sequences, which the
+/// batches use instead.
 pub(super) fn search_request(address: &ListAddress) -> Result<BulkReplay, Error> {
     let search: SearchQuery = address.query().deserialize()?;
     Ok(BulkReplay {

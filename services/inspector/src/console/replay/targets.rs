@@ -27,8 +27,8 @@ impl Forecasts {
         self.uncounted_from.is_none() && self.totals.values().all(is_empty)
     }
 
-    /// What one subscription would get, such as `20 events; 3 are already in its backlog`.
-    fn of(&self, id: &SubscriptionId) -> String {
+    /// Says what one subscription would get, such as `20 events; 3 are already in its backlog`.
+    fn describe(&self, id: &SubscriptionId) -> String {
         let Some(totals) = self.totals.get(id) else {
             return String::new();
         };
@@ -49,7 +49,7 @@ impl Forecasts {
         text
     }
 
-    fn of_all(&self) -> String {
+    fn describe_all(&self) -> String {
         if self.totals.is_empty() {
             return String::new();
         }
@@ -93,7 +93,8 @@ pub struct TargetChoices<'a> {
     pub listener_count: Option<usize>,
 }
 
-/// The fields that choose who receives the events. Members may not send them to subscriptions.
+/// The fields that choose who receives the events. Only operators and administrators may send
+/// events to subscriptions.
 pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Markup {
     let subscriptions = choices.subscriptions;
     let default_id = choices.preselected.map(|subscription| &subscription.id);
@@ -114,10 +115,10 @@ pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Ma
             @if offers_push {
                 @for subscription in subscriptions {
                     @let id = &subscription.id;
-                    @let forecast = choices.forecasts.of(id);
+                    @let forecast = choices.forecasts.describe(id);
                     (pick(id.as_str(), &subscription.settings.name, &forecast, default_id == Some(id)))
                 }
-                (pick("all", all_label, &choices.forecasts.of_all(), false))
+                (pick("all", all_label, &choices.forecasts.describe_all(), false))
             }
             @if let Some(count) = choices.listener_count {
                 (pick("listeners", "Listeners", &format!("{count} connected"), prefers_listeners))

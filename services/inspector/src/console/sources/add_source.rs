@@ -114,7 +114,7 @@ fn parse_form(context: &RequestContext, values: &Pairs) -> Result<NewSource, Err
 fn needed_fields(context: &RequestContext, preset: Preset) -> Vec<&'static str> {
     let mut fields = Vec::new();
     if let Some(secret) = SecretOptions::new(&preset.name.into(), Some(preset)) {
-        // A public key has several lines, so only the next page has a field for it.
+        // A public key has several lines, so only the setup guide has a field for it.
         if !secret.is_public_key {
             fields.push("secret");
         }
@@ -123,9 +123,9 @@ fn needed_fields(context: &RequestContext, preset: Preset) -> Vec<&'static str> 
         }
     }
 
-    let missing_keys = missing_settings(context, preset.name);
+    let missing_names = missing_settings(context, preset.name);
     for name in ["public_url", "allow"] {
-        if missing_keys.iter().any(|key| key.ends_with(name)) {
+        if missing_names.iter().any(|missing| missing.ends_with(name)) {
             fields.push(name);
         }
     }
@@ -134,6 +134,7 @@ fn needed_fields(context: &RequestContext, preset: Preset) -> Vec<&'static str> 
     fields
 }
 
+/// The provider's own settings, such as `verify_token`, each of which gets a field.
 fn extra_keys(preset: Preset) -> &'static [ExtraKey] {
     preset.setup.map_or(&[], |setup| &setup.keys)
 }
@@ -308,7 +309,7 @@ fn extra_field(key: &ExtraKey, values: &Pairs, errors: &FormErrors) -> Markup {
     field.input(errors)
 }
 
-/// The items of a field that are separated by commas or spaces.
+/// Splits a field's text at commas and spaces, into a JSON list.
 pub fn split_list(text: &str) -> Value {
     text.split([',', ' '])
         .filter(|item| !item.is_empty())

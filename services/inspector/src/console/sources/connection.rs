@@ -13,7 +13,7 @@ use crate::sources::store::sources::CapturedSecret;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{copy_icon, copyable};
 use crate::ui::icons::styled_icon;
-use crate::ui::layout::finding;
+use crate::ui::layout::status_line;
 use crate::ui::list_address::ListAddress;
 use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, date_and_age, prose, time_ago};
@@ -186,11 +186,11 @@ impl<'a> ConnectionPanel<'a> {
 fn signature(source: &Source) -> Markup {
     html! {
         @for check in &source.checks { div { (prose(check)) } }
-        @if source.verifier.is_some() { small { (protection(source)) } }
+        @if source.verifier.is_some() { small { (protection_text(source)) } }
     }
 }
 
-fn protection(source: &Source) -> &'static str {
+fn protection_text(source: &Source) -> &'static str {
     match (source.body_protected, source.time_protected) {
         (true, true) => "It covers the body and the time.",
         (true, false) => "It covers the body, not the time. An old request could be sent again.",
@@ -211,7 +211,7 @@ fn retention_text(retention: Retention) -> String {
     }
 }
 
-/// Where the source is defined, and so where to change it.
+/// Says where the source is defined, and so where to change it.
 fn management(source: &Source) -> Markup {
     if source.name == SYSTEM_SOURCE {
         return html! { "By hooks, which stores its own events here" };
@@ -238,7 +238,7 @@ pub fn first_handshake(context: &RequestContext, source: &str, until: OffsetDate
         let words = html! {
             "The provider's handshake is accepted until " (date_and_age(until)) "."
         };
-        return finding(Tone::Idle, words, html! {});
+        return status_line(Tone::Idle, words, html! {});
     }
 
     let words = html! {
@@ -247,7 +247,7 @@ pub fn first_handshake(context: &RequestContext, source: &str, until: OffsetDate
         code { "hooksctl sources set-secret --from-provider " (source) } "."
     };
     let actions = html! { @if context.caller.is_admin() { (accept_secret_link(source)) } };
-    finding(Tone::Warning, words, actions)
+    status_line(Tone::Warning, words, actions)
 }
 
 fn accept_secret_path(source: &str) -> String {

@@ -1,5 +1,5 @@
 //! The pages for *recovery*, in which ingest asks GitHub or Stripe for events that never arrived.
-//! They show its runs, request an extra run, and edit its settings.
+//! On these pages, users see past runs, request an extra run, and edit the settings.
 
 use super::add_source::text_field;
 use super::setup::{self, Baseline};
@@ -150,7 +150,7 @@ fn outcome(report: &RecoveryReport) -> Markup {
 pub(crate) async fn confirm_request(context: RequestContext) -> Result<Response, Error> {
     let name = describe(&context, context.param("name")).await?.name;
     let provider = match provider(&context, &name) {
-        Some(provider) if context.state.recovers(&name) => provider,
+        Some(provider) if context.state.has_recovery(&name) => provider,
         _ => return Ok(Response::see_other(path(&name))),
     };
 
@@ -329,7 +329,7 @@ fn form_page(
         .rename("secret", "signing_secret");
 
     let name = &source.name;
-    let is_on = context.state.recovers(name);
+    let is_on = context.state.has_recovery(name);
     let verb = if is_on { "Change" } else { "Turn on" };
 
     let confirmation = Confirmation {

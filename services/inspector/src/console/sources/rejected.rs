@@ -9,7 +9,7 @@ use crate::sources::store;
 use crate::sources::store::rejected::{RejectionCause, RequestContent};
 use crate::ui::body::{BodyView, DisplayedBody};
 use crate::ui::fields::copyable;
-use crate::ui::layout::{detail, finding, sentence};
+use crate::ui::layout::{detail, sentence, status_line};
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, date_and_age, prose, sentence_case, size, time_ago};
@@ -121,7 +121,8 @@ fn rejection_path(rejection: &RejectedRequest) -> String {
     )
 }
 
-/// Why a request was rejected. Of several explanations, the first is the most helpful one.
+/// Says why a request was rejected. If there are several reasons, it shows the first, which is the
+/// most helpful.
 pub(super) fn explanation(rejection: &RejectedRequest) -> Markup {
     html! {
         @match rejection.reasons.first() {
@@ -151,7 +152,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         " Responded with " (rejection.status) ", " (time_ago(rejection.at)) "."
     };
     let content = html! {
-        ul.findings { (finding(Tone::Bad, headline, html! {})) }
+        ul.status-lines { (status_line(Tone::Bad, headline, html! {})) }
         div.columns {
             section {
                 h2 { @if rejection.certain { "Cause" } @else { "Likely cause" } }
@@ -325,8 +326,8 @@ fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Markup {
     let body = DisplayedBody::read(&request.headers, &stored, None, &Locations::default());
 
     // Ingest masked only the secrets that it could see in the raw bytes, and this page can't mask
-    // any more. Decompressing, decoding or converting from UTF-16 could therefore reveal a secret,
-    // so the page does none of these.
+    // any others. Decompressing, decoding or converting from UTF-16 could therefore reveal a
+    // secret, so the page does none of these.
     let may_be_utf16 = stored.contains(&0);
     let view = match body
         .views()

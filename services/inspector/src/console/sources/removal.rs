@@ -10,7 +10,7 @@ use crate::sources::api::sources::describe;
 use crate::sources::managed;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::button;
-use crate::ui::layout::finding;
+use crate::ui::layout::status_line;
 use crate::ui::wording::{Tone, grouped, prose};
 use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
 use maud::{Markup, html};
@@ -36,8 +36,8 @@ pub fn option(source: &Source) -> Markup {
     } }
 }
 
-/// Whether the caller may delete the source. A source in hooks.yaml can't be deleted here, but a
-/// managed source of the same name, which it overrides, can.
+/// Whether the caller may delete the source. A source in hooks.yaml can't be deleted here. If it
+/// overrides a managed source of the same name, that managed source can be deleted.
 pub fn is_deletable(context: &RequestContext, source: &Source) -> bool {
     if source.overrides_managed && context.caller.is_admin() {
         return true;
@@ -105,9 +105,9 @@ pub(crate) async fn delete(context: RequestContext) -> Result<Response, Error> {
     Ok(Response::see_other(path(&deleted.source.name)))
 }
 
-/// The status line (an item of `ul.findings`) for a source that was deleted, or removed from
+/// The status line (an item of `ul.status-lines`) for a source that was deleted, or removed from
 /// hooks.yaml.
-pub fn deleted_finding(context: &RequestContext, source: &Source) -> Markup {
+pub fn deleted_line(context: &RequestContext, source: &Source) -> Markup {
     let can_restore = is_editable(context, source);
     let words = html! {
         @match (&source.status_reason, source.managed_by) {
@@ -122,7 +122,7 @@ pub fn deleted_finding(context: &RequestContext, source: &Source) -> Markup {
 
     let restore_path = format!("{}/restore", path(&source.name));
     let actions = html! { @if can_restore { (button(context, &restore_path, "Restore", "")) } };
-    finding(Tone::Idle, words, actions)
+    status_line(Tone::Idle, words, actions)
 }
 
 /// Creates a deleted source again, with the settings that it had.

@@ -92,8 +92,8 @@ pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> M
     }
 }
 
-/// A placeholder with the prefix of the provider's signing secrets, so that users don't paste
-/// another of its keys. Empty for most providers.
+/// A placeholder with the prefix of the provider's signing secrets, so that users don't paste an
+/// API key instead. Empty for most providers.
 pub fn example(source: &Source) -> &'static str {
     match source.verifier.as_deref() {
         Some("stripe") => "whsec_…",
@@ -101,7 +101,7 @@ pub fn example(source: &Source) -> &'static str {
     }
 }
 
-/// The button that lets the relay choose the secret, if it can.
+/// The button that lets the relay generate the secret. Empty if the relay can't generate it.
 pub fn generate_button(options: SecretOptions, class: &str) -> Markup {
     html! { @if options.can_generate {
         button class=(class) name="generate_secret" value="1" { "Generate a secret" }

@@ -28,7 +28,7 @@ enum FieldKind {
     Flag {
         default: bool,
     },
-    /// Never shown. An empty field keeps the value.
+    /// A value that is never shown. An empty field keeps the value.
     Secret,
 }
 

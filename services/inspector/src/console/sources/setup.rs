@@ -15,7 +15,7 @@ use crate::sources::api::sources::describe;
 use crate::sources::{managed, store};
 use crate::ui::fields::copyable;
 use crate::ui::form_errors::FormErrors;
-use crate::ui::layout::{crumb, finding, notice, saved_warnings, sentence};
+use crate::ui::layout::{crumb, notice, saved_warnings, sentence, status_line};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::task::{self, FlowEnd, TaskPage, TaskStep, flow, heading};
 use crate::ui::wording::{Tone, date_time, prose};
@@ -28,7 +28,8 @@ use maud::{Markup, html};
 const REFRESH_SECONDS: u8 = 2;
 
 /// The source's newest event and newest rejected request at the time of a change, such as a new
-/// secret. They say nothing about whether the change works, so the page waits for later requests.
+/// secret. These two say nothing about whether the change works, so the page waits for later
+/// requests.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Baseline {
     sequence: i64,
@@ -270,7 +271,7 @@ impl<'a> SetupPage<'a> {
 
         html! { div.card id="result" data-fresh=(REFRESH_SECONDS) {
             (flow(sender, &format!("Source {}", source.name), receiver))
-            ul.findings { (self.result()) }
+            ul.status-lines { (self.result()) }
         } }
     }
 
@@ -280,7 +281,7 @@ impl<'a> SetupPage<'a> {
         let source = self.source;
         if let Some(draft) = problems::source::unusable(source) {
             let problem = draft.about(&problems::source::subject(source)).problem;
-            return finding(
+            return status_line(
                 problem_view::tone(&problem),
                 problem_view::text(&problem),
                 html! {},
@@ -302,7 +303,7 @@ impl<'a> SetupPage<'a> {
                     " This source does not record rejected requests, so they do not appear here."
                 }
             };
-            return finding(Tone::Busy, words, html! {});
+            return status_line(Tone::Busy, words, html! {});
         }
 
         let Some(sequence) = self.provider_event() else {
@@ -329,10 +330,10 @@ impl<'a> SetupPage<'a> {
                 "View event"
             }
         };
-        finding(Tone::Good, words, links)
+        status_line(Tone::Good, words, links)
     }
 
-    /// The result while the only new events are samples of `hooksctl send` or recovered events.
+    /// The result while the only new events are samples from `hooksctl send` or recovered events.
     /// hooks signs those itself, so they don't prove that the provider has the same secret.
     fn sample_result(&self) -> Markup {
         let words = html! {
@@ -343,7 +344,7 @@ impl<'a> SetupPage<'a> {
 
         let sample_path = event_path(&self.source.name, self.source.last_sequence, "");
         let link = html! { a.button href=(sample_path) { "View event" } };
-        finding(Tone::Busy, words, link)
+        status_line(Tone::Busy, words, link)
     }
 
     fn address_step(&self) -> TaskStep {
@@ -475,5 +476,5 @@ fn rejection(rejected: &RejectedRequest) -> Markup {
 
     let details = format!("{}/rejected/{}", path(&rejected.source), rejected.id);
     let actions = html! { a.button href=(details) { "View request" } };
-    finding(Tone::Bad, words, actions)
+    status_line(Tone::Bad, words, actions)
 }

@@ -54,7 +54,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         (crumb(SOURCES))
         div.head { (heading(&context, &source, &problems)) (actions(&context, &source, period)) }
         (notice(&context))
-        (findings(&context, &source, &problems, handshake_until))
+        (status_lines(&context, &source, &problems, handshake_until))
         (wiring_card(&context, &wiring))
         div.split {
             section { (newest.render(&context, histogram(name, &bars))) }
@@ -146,8 +146,8 @@ fn actions(context: &RequestContext, source: &Source, period: Period) -> Markup 
     } }
 }
 
-/// What keeps the source from receiving events. Empty if nothing does.
-fn findings(
+/// Lists what keeps the source from receiving events. Empty if nothing does.
+fn status_lines(
     context: &RequestContext,
     source: &Source,
     problems: &Problems,
@@ -156,12 +156,12 @@ fn findings(
     let relevant = problems.of_source(&source.name).chain(problems.of_relay());
     let mut lines = Vec::from_iter(relevant.map(|problem| problem_view::line(context, problem)));
     if source.status == SourceStatus::Deleted {
-        lines.push(removal::deleted_finding(context, source));
+        lines.push(removal::deleted_line(context, source));
     } else if let Some(until) = handshake_until {
         lines.push(first_handshake(context, &source.name, until));
     }
 
-    html! { @if !lines.is_empty() { ul.findings { @for line in &lines { (line) } } } }
+    html! { @if !lines.is_empty() { ul.status-lines { @for line in &lines { (line) } } } }
 }
 
 fn wiring_card(context: &RequestContext, wiring: &Wiring<'_>) -> Markup {

@@ -16,7 +16,7 @@ pub fn short<'a>(source: &Source, problems: &'a Problems) -> (Tone, &'a str) {
     }
 }
 
-/// Until when the previous secret works, during a rotation.
+/// Says when the previous secret expires. Empty except during a rotation.
 pub fn previous_secret(source: &Source) -> Markup {
     html! { @if let Some(until) = source.previous_secret_expires_at {
         p { "The previous secret stays valid until " (date_and_age(until)) "." }

@@ -17,7 +17,7 @@ use hooks_push_api::alerts::AlertFormat;
 use maud::{Markup, html};
 use serde_json::Map;
 
-/// The name of the subscription, as in the guide.
+/// The name that the new subscription gets unless it is taken. The guide uses the same name.
 const NAME: &str = "alerts";
 
 /// A hint that links administrators to the form, as long as no subscription receives alerts.

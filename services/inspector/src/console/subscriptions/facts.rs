@@ -32,7 +32,7 @@ pub(super) fn card(
         preserve_path,
         retry,
         max_in_flight,
-        // The page has these in its header.
+        // The page has these two settings in its header.
         name: _,
         url: _,
         // Only the form shows these.
@@ -119,7 +119,7 @@ pub(super) fn card(
     } }
 }
 
-/// How far the subscription has read its source.
+/// Says how far the subscription has read its source.
 fn position(subscription: &Subscription) -> Markup {
     html! { small {
         @if subscription.cursor == 0 { "It has read no event yet" }

@@ -35,9 +35,9 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(detail(&context, back, &title, content))
 }
 
-fn render(subscription: &Subscription, kept: &CachedFinding) -> Markup {
-    let finding = &kept.finding;
-    let group = kept.group.as_ref().map(ToString::to_string);
+fn render(subscription: &Subscription, cached: &CachedFinding) -> Markup {
+    let finding = &cached.finding;
+    let group = cached.group.as_ref().map(ToString::to_string);
 
     // If no search can express the finding, link to its group of failures, which is the closest
     // match that the list can filter by.
@@ -62,7 +62,7 @@ fn render(subscription: &Subscription, kept: &CachedFinding) -> Markup {
     html! {
         div.finding data-cause=(finding.cause) data-group=[group] data-source=(subscription.source)
             data-sequences=(sequences.join(" ")) data-search=[&finding.search]
-            data-field=[&finding.field] data-line-search=[line_search] data-note=(note(kept))
+            data-field=[&finding.field] data-line-search=[line_search] data-note=(note(cached))
         {
             (icon("pattern"))
             p { strong { (prose(&finding.message)) } }
@@ -76,8 +76,8 @@ fn render(subscription: &Subscription, kept: &CachedFinding) -> Markup {
 
 /// The note beside the finding's field in an event's payload, such as "Same in all 12 failed
 /// events".
-fn note(kept: &CachedFinding) -> String {
-    let finding = &kept.finding;
+fn note(cached: &CachedFinding) -> String {
+    let finding = &cached.finding;
     let likeness = if finding.value.is_some() {
         "Same"
     } else {
@@ -88,7 +88,7 @@ fn note(kept: &CachedFinding) -> String {
     if count == finding.examined {
         format!("{likeness} in all {count} failed events")
     } else {
-        let at_least = if kept.has_more_events {
+        let at_least = if cached.has_more_events {
             "at least "
         } else {
             ""

@@ -18,7 +18,7 @@ use crate::push::{subscriptions, test_requests};
 use crate::sources::api::sources::select;
 use crate::ui::fields::{button, copyable};
 use crate::ui::icons::icon;
-use crate::ui::layout::{detail, finding, page_with, sentence};
+use crate::ui::layout::{detail, page_with, sentence, status_line};
 use crate::ui::links::{SUBSCRIPTIONS, new_subscription_path};
 use crate::ui::period;
 use crate::ui::wording::status_text;
@@ -138,7 +138,7 @@ fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &S
     detail(context, SUBSCRIPTIONS, &subscription.settings.name, content)
 }
 
-/// Leads back to the subscription, whose page confirms the action.
+/// Redirects to the subscription's page. `done` selects the success message.
 fn back(context: &RequestContext, done: &str) -> Response {
     Response::see_other(format!(
         "/subscriptions/{}?done={done}",
@@ -220,7 +220,7 @@ pub(crate) async fn show_test(context: RequestContext) -> Result<Response, Error
 
     let content = html! {
         section id="result" data-fresh=(refresh_seconds) aria-label="Result" {
-            ul.findings { (finding(tone, words, repeat_button)) }
+            ul.status-lines { (status_line(tone, words, repeat_button)) }
             @if let Some(response) = &test.response {
                 @let preview = response_preview(test.status, &response.0);
                 pre.small tabindex="0" { (preview) } (full_text(&response.0, &preview))

@@ -15,8 +15,8 @@ use maud::html;
 use serde_json::{Map, Value};
 use url::{Host, Url};
 
-/// The fields that a link may prefill. The script is not among them, because an administrator could
-/// save a script from a crafted link without ever seeing it.
+/// The fields that a link may prefill. The transformation script is not among them, because an
+/// administrator could save a script from a crafted link without ever seeing it.
 const PREFILLED: [&str; 6] = ["source", "url", "name", "where", "start", "signing"];
 
 /// The highest number appended to a derived name, as in `stripe-billing-9`. If all these names are
@@ -32,7 +32,7 @@ pub(crate) async fn preview(context: RequestContext) -> Result<Response, Error> 
     page(&context, &context.form()?, None).await
 }
 
-/// Renders the form with what was sent, and why that was rejected.
+/// Renders the form with the submitted values, and the error if they were rejected.
 pub(crate) async fn page(
     context: &RequestContext,
     sent: &Pairs,

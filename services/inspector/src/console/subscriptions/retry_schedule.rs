@@ -26,15 +26,25 @@ pub fn write(setting: Option<&Value>) -> String {
     let Some(waits) = waits else {
         return String::new();
     };
-    list(waits.iter().filter_map(Value::as_str).map(str::to_owned))
+    join_waits(waits.iter().filter_map(Value::as_str).map(str::to_owned))
 }
 
 /// The relay's default schedule as text.
 pub fn of_relay(context: &RequestContext) -> String {
-    list(context.state.config.push.retry.waits().iter().map(wait))
+    join_waits(
+        context
+            .state
+            .config
+            .push
+            .retry
+            .waits()
+            .iter()
+            .map(wait_text),
+    )
 }
 
-/// The schedule that applies, such as `3 attempts over about 65 s`, above its waits.
+/// Renders a summary of the schedule that applies, such as `3 attempts over about 65 s`, with the
+/// list of its waits below.
 pub fn describe(context: &RequestContext, setting: Option<&Value>) -> Markup {
     let custom_schedule = setting.and_then(|setting| RetrySchedule::from_value(setting).ok());
     let schedule = custom_schedule
@@ -48,15 +58,15 @@ pub fn describe(context: &RequestContext, setting: Option<&Value>) -> Markup {
     }
 
     let seconds: f64 = waits.iter().map(Duration::as_secs_f64).sum();
-    html! { (attempts) " over about " (duration(seconds)) small { (list(waits.iter().map(wait))) } }
+    html! { (attempts) " over about " (duration(seconds)) small { (join_waits(waits.iter().map(wait_text))) } }
 }
 
-fn list(waits: impl Iterator<Item = String>) -> String {
+fn join_waits(waits: impl Iterator<Item = String>) -> String {
     waits
         .reduce(|list, wait| format!("{list}, {wait}"))
         .unwrap_or_else(|| NONE.to_owned())
 }
 
-fn wait(wait: &Duration) -> String {
+fn wait_text(wait: &Duration) -> String {
     ExactDuration::from(*wait).to_string()
 }

@@ -1,11 +1,11 @@
-//! Shows what the script in the subscription's form does with the newest events.
+//! Shows what the transformation script in the subscription's form does with the newest events.
 
 use super::destination;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{find, shown_url};
 use crate::push::script_preview;
-use crate::ui::layout::{detail, error_note, finding, sentence};
+use crate::ui::layout::{detail, error_note, sentence, status_line};
 use crate::ui::links::{SUBSCRIPTIONS, event_path};
 use crate::ui::wording::{Tone, grouped, time_ago};
 use hooks_inspector_api::push::{
@@ -15,8 +15,8 @@ use maud::{Markup, html};
 
 /// Renders the button that previews the form's script.
 ///
-/// With JavaScript, the result appears below the form, and otherwise in another tab. The form is
-/// never reloaded, because that would lose the secrets that were typed into it.
+/// If the browser runs JavaScript, the result appears below the form, and otherwise in another tab.
+/// The form is never reloaded, because that would lose the secrets that were typed into it.
 pub fn button(subscription: &Subscription) -> Markup {
     html! {
         button.large formaction=(format!("/subscriptions/{}/preview", subscription.id)) formtarget="_blank"
@@ -65,7 +65,7 @@ fn events(source: &str, preview: &ScriptPreview) -> Markup {
         @if preview.events.is_empty() {
             p.note { "The script is valid, but there is no matching event to try it on." }
         } @else {
-            ul.findings { @for previewed in &preview.events { (event(source, previewed)) } }
+            ul.status-lines { @for previewed in &preview.events { (event(source, previewed)) } }
             p.quiet {
                 "Nothing was sent or saved. Real requests also get your credentials and a \
                  signature."
@@ -92,7 +92,7 @@ fn event(source: &str, event: &PreviewedEvent) -> Markup {
             pre.small tabindex="0" { (event.logs.join("\n")) }
         }
     };
-    finding(tone, words, html! {})
+    status_line(tone, words, html! {})
 }
 
 fn result(result: &ScriptResult) -> Markup {

@@ -34,7 +34,7 @@ async fn view(
     sent: &Pairs,
     result: Result<Vec<String>, Error>,
 ) -> Result<Response, Error> {
-    ensure_exists(subscription)?;
+    ensure_not_deleted(subscription)?;
 
     let status = match result {
         Ok(_) => 200,
@@ -89,7 +89,7 @@ fn other_actions(path: &str) -> Markup {
 
 /// Fails with "not found" for a deleted subscription, which still has a page but no settings to
 /// edit.
-fn ensure_exists(subscription: &Subscription) -> Result<(), Error> {
+fn ensure_not_deleted(subscription: &Subscription) -> Result<(), Error> {
     if subscription.state == SubscriptionState::Deleted {
         return Err(Error::NotFound("subscription"));
     }
@@ -99,7 +99,7 @@ fn ensure_exists(subscription: &Subscription) -> Result<(), Error> {
 /// Asks before the signing secret is replaced.
 pub(crate) async fn confirm_rotation(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
-    ensure_exists(&subscription)?;
+    ensure_not_deleted(&subscription)?;
     let name = &subscription.settings.name;
 
     let confirmation = Confirmation {
@@ -120,7 +120,7 @@ pub(crate) async fn confirm_rotation(context: RequestContext) -> Result<Response
 /// Asks before the subscription is deleted.
 pub(crate) async fn confirm_deletion(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
-    ensure_exists(&subscription)?;
+    ensure_not_deleted(&subscription)?;
     let name = &subscription.settings.name;
 
     let backlog = html! {

@@ -10,7 +10,7 @@ use crate::push;
 use crate::push::store::status::Activity;
 use crate::ui::confirm;
 use crate::ui::icons::{icon, styled_icon};
-use crate::ui::layout::finding;
+use crate::ui::layout::status_line;
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::wording::{Tone, count, grouped, prose, time_until};
 use crate::ui::wording::{capped, counted, pending_count};
@@ -85,7 +85,7 @@ impl StatusPanel {
         self.retrying + self.given_up
     }
 
-    /// Whether deliveries wait for a time to pass, which an operator can cut short.
+    /// Whether deliveries are waiting out a delay, which an operator can end with a retry.
     fn is_delayed(&self) -> bool {
         let activity = &self.activity;
         let has_due = activity.due_seconds.is_some_and(|seconds| seconds > 0.0);
@@ -134,17 +134,17 @@ impl StatusPanel {
             let words = html! {
                 "Later events wait, to keep the order." (blocker(&self.subscription, &self.activity))
             };
-            lines.push(finding(Tone::Busy, words, html! {}));
+            lines.push(status_line(Tone::Busy, words, html! {}));
         }
 
         // If any deliveries are retrying, the "Retry" button above the failures already ends the
         // delay, so no second button is needed.
         if is_operator && self.is_delayed() && self.retrying == 0 && self.waiting.events > 0 {
             let words = html! { "The backlog is waiting for its next attempt." };
-            lines.push(finding(Tone::Busy, words, self.retry_button(context)));
+            lines.push(status_line(Tone::Busy, words, self.retry_button(context)));
         }
 
-        html! { @if !lines.is_empty() { ul.findings { @for line in lines { (line) } } } }
+        html! { @if !lines.is_empty() { ul.status-lines { @for line in lines { (line) } } } }
     }
 
     /// When the next request starts, unless one is in progress or none will start.
@@ -192,7 +192,7 @@ impl StatusPanel {
     }
 
     /// Renders the heading above the failures, with the buttons that retry or cancel all of them.
-    pub fn failure_head(&self, context: &RequestContext) -> Markup {
+    pub fn failure_heading(&self, context: &RequestContext) -> Markup {
         let exists = self.subscription.state != SubscriptionState::Deleted;
         let has_buttons = exists && context.caller.is_operator();
 

@@ -31,9 +31,10 @@ use time::OffsetDateTime;
 
 /// How many of the newest events are listed, to fill the space beside "How it delivers".
 const NEWEST_ROWS: usize = 11;
-/// How many fewer events are listed for each cause of failures that is shown above them.
+/// Each cause of failures that is shown above the newest events takes the place of this many
+/// events.
 const ROWS_PER_CAUSE: usize = 4;
-/// How many blocked ordering keys are shown. The others are collapsed.
+/// The maximum number of blocked ordering keys that are shown at first. The others are collapsed.
 const MAX_OPEN_KEYS: usize = 5;
 const REFRESH_SECONDS: u8 = 5;
 
@@ -89,7 +90,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 
         div.split {
             section id="recent" data-fresh=(REFRESH_SECONDS) {
-                (status.failure_head(&context))
+                (status.failure_heading(&context))
                 (causes)
                 @if groups.has_response() { (outcome::offer_to_record(&context, &subscription)) }
                 (blocked_keys(&subscription, &blocked))

@@ -37,14 +37,15 @@ hooks_core::statements! {
          from hooks_relay.erase_events($sources, $sequences)";
 }
 
-/// How many events a scan has in memory at most.
+/// The maximum number of events that a scan has in memory.
 const BATCH_EVENTS: i64 = 200;
-/// About how many bytes of event bodies a scan has in memory at most.
+/// A batch of events ends once its bodies reach this size.
 const BATCH_BYTES: i64 = 8 << 20;
-/// How many rejected requests a scan has in memory. Each has at most 64 KiB of its body.
+/// The maximum number of rejected requests that a scan has in memory. Each has at most 64 KiB of
+/// its body.
 const BATCH_REJECTED: i64 = 50;
 
-/// An event with everything that an erasure removes from it and that can contain text.
+/// An event with the parts that a scan searches: its path and query, headers and body.
 #[derive(FromRow)]
 pub(super) struct EventContent {
     #[from_row(flatten)]
@@ -72,7 +73,7 @@ pub(super) async fn contents(
     Ok(db.list(query).await?)
 }
 
-/// A rejected request with everything that can contain its sender's text.
+/// A rejected request with the parts that a scan searches.
 #[derive(FromRow)]
 pub(super) struct RejectedContent {
     pub id: i64,

@@ -32,8 +32,8 @@ use tokio::sync::SemaphorePermit;
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often a comment is sent, so that proxies keep an idle connection open. `live.js`
-/// reconnects after two are missing.
+/// How often a comment is sent, so that proxies keep an idle connection open. `live.js` reconnects
+/// after it has missed two of these heartbeats.
 const HEARTBEAT_EVERY: Duration = Duration::from_secs(15);
 /// How long a stream lasts. Browsers reconnect by themselves.
 const MAX_DURATION: Duration = Duration::from_secs(300);
@@ -110,7 +110,7 @@ pub(crate) async fn live(
     stream_events(context, filter, MessageFormat::Json).await
 }
 
-/// Opens the stream; `format` formats each event.
+/// Responds with a stream of the new events that match the filter.
 pub(crate) async fn stream_events(
     context: RequestContext,
     filter: EventFilter,
@@ -180,7 +180,7 @@ struct FollowedEvent {
 /// The state of one client's stream.
 struct EventStream {
     updates: broadcast::Receiver<LiveUpdate>,
-    /// Events to process next.
+    /// The updates that have been read, but not yet turned into messages.
     queue: VecDeque<LiveUpdate>,
     /// The position up to which the client has been told about events.
     position: StreamPosition,
@@ -189,7 +189,7 @@ struct EventStream {
     format: MessageFormat,
     followed: VecDeque<FollowedEvent>,
     ends_at: Instant,
-    /// The time is up and the final position was sent.
+    /// Whether the stream's time is up and its final position has been sent.
     has_ended: bool,
     next_heartbeat: Instant,
     next_change_check: Instant,
@@ -199,7 +199,7 @@ struct EventStream {
 }
 
 impl EventStream {
-    /// Fetches the events between the client's position and the heads.
+    /// Queues the events between the client's position and the heads of the sources.
     async fn begin(
         &mut self,
         after: Option<StreamPosition>,
@@ -331,7 +331,8 @@ impl EventStream {
     }
 
     /// A comment that keeps the connection alive and updates the client's position. Browsers hide
-    /// comments from scripts, so a page also gets an event, which tells it that it is still live.
+    /// comments from JavaScript, so a page also gets a `heartbeat` event, which shows that it is
+    /// still connected.
     fn heartbeat(&self) -> String {
         let event = match self.format {
             MessageFormat::Json => "",

@@ -26,7 +26,7 @@ use hooks_verify::mask::MASK;
 
 /// The longest body that a response includes. Clients fetch longer ones from `body_url`.
 const MAX_INLINE_BODY_BYTES: i64 = 1 << 20;
-/// The largest page if the caller asks for `summaries`, because making a summary requires the
+/// The maximum page size if the caller asks for `summaries`, because making a summary requires the
 /// event's body. The console's list reads the same number.
 const MAX_SUMMARIES: usize = 50;
 
@@ -79,9 +79,9 @@ pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<Even
     })
 }
 
-/// The cursor of a position in the list.
+/// The sort key that a paging cursor stores for a position in the list.
 ///
-/// `older-link.js` writes the same key for the rows that a live list drops.
+/// `older-link.js` builds the same key when new events push rows off the end of an open list.
 pub fn cursor_key(position: &ListPosition) -> (i128, &str, i64) {
     (
         position.at.unix_timestamp_nanos(),
@@ -90,7 +90,7 @@ pub fn cursor_key(position: &ListPosition) -> (i128, &str, i64) {
     )
 }
 
-/// Returns the position in a key of [`cursor_key`].
+/// Turns a result of [`cursor_key`] back into a position.
 pub fn parse_cursor_key(key: Option<(i128, String, i64)>) -> Result<Option<ListPosition>, Error> {
     let Some((nanos, source, sequence)) = key else {
         return Ok(None);
@@ -234,7 +234,7 @@ struct StoredEvent {
     erased_at: Option<Timestamp>,
 }
 
-/// As [`find`], but an erased event is no error.
+/// Like [`find`], but also returns an erased event instead of failing.
 async fn find_even_if_erased(context: &RequestContext) -> Result<StoredEvent, Error> {
     match find(context, MAX_INLINE_BODY_BYTES).await {
         Ok((event, body_bytes)) => Ok(StoredEvent {

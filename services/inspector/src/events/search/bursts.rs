@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 /// More events per second than this, over all sources, are a burst. It is about what the indexer
 /// can keep up with (ADR 13).
 const BURST_RATE: f64 = 1_000.0;
-/// Up to this many events that arrive together are no burst, whatever their rate.
+/// Up to this many events that arrive together never count as a burst, whatever their rate.
 const MIN_EVENTS: f64 = 200.0;
 /// The longest pause. A load that lasts longer is the normal load, and must be indexed.
 const MAX_WAIT: Duration = Duration::from_secs(60);

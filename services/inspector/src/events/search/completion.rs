@@ -20,12 +20,13 @@ use time::{Date, OffsetDateTime};
 const MAX_COMPLETIONS: usize = 20;
 /// How many of the newest events are read for their types.
 const RECENT_EVENTS: usize = 500;
-/// How many days with events are read to find them.
+/// The maximum number of days with events that are read to find those events.
 const RECENT_DAYS: usize = 7;
 /// How many events of one source and type are read for their fields. A few are enough, because
 /// events of one type mostly have the same fields.
 const SAMPLES_PER_TYPE: usize = 2;
-/// How many events are read for their fields in all. This bounds the work for one keystroke.
+/// The maximum total number of events that are read for their fields. This bounds the work for one
+/// keystroke.
 const MAX_SAMPLES: usize = 60;
 /// The limit on the total size of those events' bodies.
 const MAX_SAMPLE_BYTES: usize = 2 << 20;

@@ -8,7 +8,7 @@ use crate::events::store::index::{self, IndexRow};
 use hooks_core::db::{Connection, StoreError};
 use std::collections::BTreeMap;
 
-/// How many blocks one statement reads at most, over all sources.
+/// The maximum number of blocks that one statement reads, across all sources.
 const MAX_BLOCKS: i64 = 128;
 /// After a statement that has returned more bytes than this, the next one reads fewer blocks.
 const MAX_BYTES: usize = 8 << 20;
@@ -72,7 +72,8 @@ pub(crate) async fn newest(
     Ok(candidates)
 }
 
-/// The slice numbers that a search must read: those of its terms, and [`PIECE`] for the pieces.
+/// The slice numbers that a search must read: the slices of its terms, and [`PIECE`] for the
+/// pieces.
 fn slices_to_read(search: &Search) -> Vec<i16> {
     let terms = search.terms().iter().chain(search.body_terms());
     let mut slices: Vec<i16> = terms.copied().map(term_slice).collect();

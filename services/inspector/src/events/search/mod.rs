@@ -28,7 +28,7 @@ const INDEX_LIMITS: WalkLimits = WalkLimits {
 };
 
 /// Passes the event to `read` with the credentials in its headers and query masked. Otherwise
-/// `query.key^=a` would reveal a key, one character at a time.
+/// `query.key^=a` would reveal an API key, one character at a time.
 fn with_masked<T>(
     event: &EventParts<'_>,
     locations: &Locations,

@@ -29,7 +29,7 @@ pub struct Search {
 
 impl Search {
     /// Parses what a user typed: the short form of a filter, with or without bare values, or a
-    /// filter as JSON. The error is shown to them.
+    /// filter as JSON. The error is worded for that user.
     pub fn parse(text: &str) -> Result<Self, FieldError> {
         // Drop the prefix that names the field, because a syntax error already states its position.
         let query = EventSearch::parse(text)
@@ -86,7 +86,8 @@ impl Search {
         self.words.is_empty() && !self.needs_event()
     }
 
-    /// Whether [`Search::has_words`] is not enough, and [`Search::matches`] must decide.
+    /// Whether the event's content is needed, so that [`Search::matches`] must decide instead of
+    /// [`Search::has_words`].
     pub fn needs_event(&self) -> bool {
         !self.query.is_empty() || !self.types.is_empty()
     }

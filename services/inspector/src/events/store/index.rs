@@ -23,9 +23,9 @@ const LOCK_TIMEOUT: &str = "20s";
 hooks_core::statements! {
     /// Tries to take the indexer's lock, and turns off synchronous commit.
     ///
-    /// Both last only for the transaction, because a pooler gives the session to other clients. The
-    /// commit need not wait for the disk, because the index is its own record of progress: whatever
-    /// a crash loses is simply indexed again.
+    /// The lock and the setting last only for the transaction, because a pooler gives the session
+    /// to other clients. The commit need not wait for the disk, because the index is its own record
+    /// of progress: whatever a crash loses is simply indexed again.
     TRY_LOCK =
         "select pg_try_advisory_xact_lock($lock_key) as locked,
              set_config('synchronous_commit', 'off', true)";
@@ -114,7 +114,7 @@ hooks_core::statements! {
              and index_row.last_sequence <= request.last + 1023";
 }
 
-/// Takes the indexer's lock for this transaction. False if another process has it.
+/// Takes the indexer's lock for this transaction. Returns false if another process has it.
 pub(crate) async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
     let row = db.one_row(query!(TRY_LOCK { lock_key: LOCK_KEY })).await?;
     Ok(row.try_get("locked")?)
@@ -154,7 +154,7 @@ pub struct IndexInput {
     pub target: Vec<u8>,
     pub headers: Vec<u8>,
     pub is_erased: bool,
-    /// False if the body is too long to be indexed, and therefore empty.
+    /// Whether `body` was read. A body that is too long to be indexed is left empty.
     pub has_body: bool,
     #[from_row(from = "Vec<u8>")]
     pub body: Bytes,

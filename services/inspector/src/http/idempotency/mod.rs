@@ -27,7 +27,8 @@ const LOCATION: SecretLocation<'static> = SecretLocation {
     column: "answer",
 };
 
-/// Runs `work`, or returns the stored response if the same caller used this key before.
+/// Runs `work`, or returns the stored response if the same caller has used the request's
+/// idempotency key before.
 pub(crate) async fn once<F>(context: &RequestContext, work: F) -> Result<Response, Error>
 where
     F: Future<Output = Result<Response, Error>>,
@@ -93,8 +94,8 @@ struct SealedResponse {
     body: Vec<u8>,
 }
 
-/// Stores the response under its key. If the request failed and so has no response to store,
-/// releases the key, so that the request can be retried.
+/// Stores the response under its idempotency key. If the request failed and so has no response to
+/// store, releases the key, so that the request can be retried.
 async fn store_result(
     context: &RequestContext,
     key_hash: &[u8],
@@ -107,8 +108,8 @@ async fn store_result(
     }
 }
 
-/// Returns the response to the first request with this key. Fails if the first request was a
-/// different request, or is still running.
+/// Returns the response to the first request with this idempotency key. Fails if the first request
+/// was a different request, or is still running.
 async fn stored_response(
     db: &Connection,
     keyring: &Keyring,

@@ -4,8 +4,8 @@ use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 
 hooks_core::statements! {
-    /// Claims a key for a request. An existing claim is taken over if it still has no response
-    /// after a minute, because its process has crashed, or if it has expired after a day.
+    /// Claims an idempotency key for a request. An existing claim is taken over if it still has no
+    /// response after a minute, because its process has crashed, or if it has expired after a day.
     BEGIN =
         "insert into hooks_relay.idempotency_keys as claim (key_hash, request_hash)
          values ($key_hash, $request_hash)
@@ -29,7 +29,8 @@ hooks_core::statements! {
     FORGET = "delete from hooks_relay.idempotency_keys where key_hash = $key_hash and status is null";
 }
 
-/// The row of a key. It has no status and no response while the first request is running.
+/// The row of an idempotency key. It has no status and no response while the first request is
+/// running.
 #[derive(Debug, FromRow)]
 pub struct StoredResponse {
     pub request_hash: Vec<u8>,
@@ -37,7 +38,8 @@ pub struct StoredResponse {
     pub response: Option<Vec<u8>>,
 }
 
-/// Claims a key. Returns true for the first request with it, and if the first one never finished.
+/// Claims an idempotency key. Returns true if this is the first request with that key, or if an
+/// earlier claim was abandoned or has expired.
 pub(crate) async fn begin(
     db: &Connection,
     key_hash: &[u8],

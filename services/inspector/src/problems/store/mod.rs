@@ -78,12 +78,12 @@ pub struct SubscriptionFacts {
     pub renew_signatures: bool,
     /// The subscription's own `timeout`, if it has one.
     timeout_seconds: Option<f64>,
-    /// Whether hooks.yaml defines it.
+    /// Whether the subscription is defined in hooks.yaml.
     pub declared: bool,
     /// The encrypted settings, if they add headers.
     pub sealed_headers: Option<Vec<u8>>,
     pub source_paused: bool,
-    /// Whether it renews signatures, but ingest has not handed over the secret.
+    /// Whether the subscription renews signatures, but ingest has not handed over the secret.
     pub lacks_renewal_secret: bool,
     pub state: SubscriptionState,
     pub state_reason: Option<String>,
@@ -105,26 +105,26 @@ pub struct SubscriptionFacts {
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub backoff_until: Option<OffsetDateTime>,
-    /// The database's error, while a worker has quarantined it.
+    /// The database error for which a worker has quarantined the subscription, if that is so now.
     pub quarantine_error: Option<String>,
-    /// Deliveries that are pending or being sent.
+    /// The number of deliveries that are pending or being sent.
     pub open: i64,
     #[from_row(flatten)]
     pub lag: Lag,
     /// Since when the oldest pending event has been waiting.
     pub oldest_at: Option<OffsetDateTime>,
     pub lagging_since: Option<OffsetDateTime>,
-    /// Failed deliveries; 1001 means more than 1000.
+    /// The number of failed deliveries; 1001 means more than 1000.
     pub failed: i64,
     pub failed_since: Option<OffsetDateTime>,
     /// The newest failed delivery.
     pub failed_example: Option<Json<LastFailure>>,
     pub blocked_since: Option<OffsetDateTime>,
-    /// The deliveries that block their keys, oldest failure first.
+    /// The deliveries that block their ordering keys, oldest failure first.
     pub blockers: Vec<DeliveryId>,
     /// How many events wait for those deliveries.
     pub blocked_events: i64,
-    /// With `debounce`, the last attempted delivery of the key that `blockers[0]` blocks.
+    /// With `debounce`, the last attempted delivery of the ordering key that `blockers[0]` blocks.
     pub blocked_example: Option<Json<LastFailure>>,
     /// When the open delivery that has been failing longest first failed.
     pub retrying_since: Option<OffsetDateTime>,
@@ -140,9 +140,9 @@ pub struct SubscriptionFacts {
     pub retry_causes: i64,
     /// Whether a recorded response in that sample names the handler's error.
     pub retries_name_error: bool,
-    /// The subscription's filter. Only set if the provider sends just some event types.
+    /// The subscription's filter. It is read only if the provider sends just some event types.
     pub filter: Option<Value>,
-    /// The event types that the provider sends. Only set together with `filter`.
+    /// The event types that the provider sends. None whenever `filter` is None.
     pub sent_types: Option<Json<Vec<String>>>,
 }
 
@@ -154,8 +154,8 @@ impl SubscriptionFacts {
         )))
     }
 
-    /// When the oldest ongoing failure began. With `debounce`, a key's failure continues after a
-    /// newer delivery has replaced the failing one.
+    /// When the oldest ongoing failure began. With `debounce`, an ordering key's failure continues
+    /// after a newer delivery has replaced the failing one.
     pub fn first_failure_at(&self) -> Option<OffsetDateTime> {
         let beginnings = [self.retrying_since, self.blocked_since];
         beginnings.into_iter().flatten().min()
@@ -222,7 +222,7 @@ pub(crate) async fn subscriptions(
     query: &ProblemQuery,
     visible: Option<&[String]>,
 ) -> Result<Vec<SubscriptionFacts>, StoreError> {
-    // Given both, `subscription_lag` would return the subscription twice.
+    // Given both an id and a source, `subscription_lag` would return the subscription twice.
     let source = match query.subscription {
         Some(_) => None,
         None => query.source.as_deref(),
@@ -276,7 +276,7 @@ pub struct SourceFacts {
     pub keeps_rejecting: bool,
     /// Whether the source has accepted an event since the last rejection.
     pub has_accepted_since: bool,
-    /// Whether the source or its provider seems to have been corrected since.
+    /// Whether the source or its provider seems to have been corrected since the last rejection.
     pub is_rejection_over: bool,
     /// The longest pause between two rejections of the series, in seconds.
     pub longest_rejection_pause: Option<f64>,
@@ -284,7 +284,8 @@ pub struct SourceFacts {
     pub rejects_all_since: Option<OffsetDateTime>,
     /// Whether the provider has enabled the webhook. None if ingest has not found that out.
     pub is_webhook_enabled: Option<bool>,
-    /// Set while the provider has yet to send its secret.
+    /// When the source began to wait for a handshake. None unless the provider has yet to send its
+    /// secret.
     pub handshake_opened_at: Option<OffsetDateTime>,
     pub recovery_problem: Option<String>,
     /// The largest body that the source's settings or its preset allow, in bytes.
@@ -320,7 +321,7 @@ pub struct ServiceFacts {
     pub is_running: bool,
     /// Whether a running process can decrypt none of the stored secrets that it needs.
     pub has_wrong_keys: bool,
-    /// The last report of a process that has stopped and was not replaced.
+    /// When a process last reported, if it has since stopped and was not replaced.
     pub missing_since: Option<OffsetDateTime>,
     /// The process that has reported last.
     pub last_process_id: Uuid,
@@ -358,7 +359,7 @@ pub(crate) async fn maintenance(db: &Connection) -> Result<MaintenanceFacts, Sto
     Ok(db.one(query!(MAINTENANCE_FACTS)).await?)
 }
 
-/// The name of a source that doesn't exist, from requests that got a 404. It is untrusted input.
+/// A source that doesn't exist, so that requests for it got a 404. Its name is untrusted input.
 #[derive(Debug, FromRow)]
 pub struct UnknownSource {
     pub name: String,

@@ -113,7 +113,7 @@ cross join lateral (
     ) newest
     where script_cancelled_at = completed_at and completed_at >= subscription.updated_at
 ) script
--- The deliveries that block their keys.
+-- The deliveries that block their ordering keys.
 cross join lateral (
     select min(since) as since, array_agg(delivery_id order by since, sequence) as ids,
         sum(waiting)::bigint as waiting
@@ -141,7 +141,7 @@ left join lateral (
 ) last_tried on true
 -- The open delivery that has been failing longest. No index has that order, so this reads four
 -- groups of likely candidates: the oldest deliveries, those that are due last, those in flight,
--- and, with `debounce`, those whose period has already ended.
+-- and, with `debounce`, those whose debounce period has already ended.
 left join lateral (
     select candidate.id, failure.since
     from (

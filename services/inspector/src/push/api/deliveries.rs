@@ -1,6 +1,6 @@
 //! Lists, shows, retries and cancels deliveries.
 
-use super::subscriptions::{old_signature, signature_advice, visible};
+use super::subscriptions::{old_signature_advice, signature_advice, visible};
 use crate::event_log::store::events::{self, WITHOUT_BODY};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
@@ -24,7 +24,8 @@ use hooks_push_api::encrypted::EncryptedSetting;
 use hooks_push_api::{Outcome, RemovedCredential, SubscriptionState};
 use hooks_verify::mask::Secrets;
 
-/// The last delivery of the previous page: its sequence in lists of one subscription, else its id.
+/// The last delivery of the previous page: its sequence if the list is of one subscription, and
+/// otherwise its id.
 ///
 /// Only one of the two is set. It is a pair because `next` links contain it in this form.
 type PageCursor = (Option<i64>, Option<DeliveryId>);
@@ -184,7 +185,7 @@ async fn prepare_for_display(
     if let Some(age) = detail.stale_signature_seconds
         && let Some(attempt) = last
     {
-        let advice = old_signature(age, attempt);
+        let advice = old_signature_advice(age, attempt);
         detail.status_message = format!("{} {advice}", detail.status_message);
     }
 
@@ -233,7 +234,7 @@ async fn failure_advice(
     if loses_password(db, delivery, &subscription).await? {
         advice.push(REMOVED_PASSWORD.to_owned());
     }
-    // The advice is about the subscription's own source, not that of a replayed event.
+    // The advice doesn't apply to an event that was replayed from another source.
     if subscription.source == *source
         && let Some(text) = signature_advice(context, &subscription)
     {
@@ -285,8 +286,9 @@ fn path_and_query(url: &str) -> &str {
     url.splitn(4, '/').nth(3).unwrap_or_default()
 }
 
-/// The event's weak signatures, which must be masked in case a recorded response repeats them. The
-/// worker has masked only those whose location was known when it recorded the response.
+/// The event's *weak* signatures, which are valid for other bodies too, and so must be masked in
+/// case a recorded response repeats them. The worker has masked only those whose location was known
+/// when it recorded the response.
 async fn weak_signatures(
     context: &RequestContext,
     db: &Connection,
@@ -330,7 +332,7 @@ pub enum BulkMode {
     Apply,
 }
 
-/// How many ids one request may name.
+/// The maximum number of delivery ids in one request.
 const MAX_IDS: usize = 1_000;
 
 pub(crate) async fn bulk_retry(
@@ -389,7 +391,7 @@ pub(crate) async fn retry_matching(
     Ok(summary)
 }
 
-/// [`retry_matching`], with the result as the API has it.
+/// Calls [`retry_matching`], and converts its result into the API's response.
 pub(crate) async fn run_retry(
     context: &RequestContext,
     filter: &BulkFilter,

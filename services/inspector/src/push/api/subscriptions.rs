@@ -80,7 +80,7 @@ fn has_signed_url(context: &RequestContext, subscription: &Subscription) -> bool
     source.is_some_and(|source| signs_url(&source.verifier))
 }
 
-/// [`rejection::signature_advice`] for a subscription.
+/// Says why a handler can't check the provider's signature behind a relay, if that is so.
 pub fn signature_advice(context: &RequestContext, subscription: &Subscription) -> Option<String> {
     let source = context.state.source(&subscription.source)?;
     rejection::signature_advice(
@@ -142,7 +142,7 @@ fn late_events_note(context: &RequestContext, subscription: &Subscription) -> Op
                     the secret; check that ingest runs with this source and with HOOKS_SECRET_KEYS";
         return Some(note.to_owned());
     }
-    if let Some(note) = not_renewable(context, source) {
+    if let Some(note) = not_renewable_note(context, source) {
         // A signed URL has its own note.
         if has_signed_url(context, subscription) {
             return Some(note);
@@ -182,7 +182,7 @@ const OLD_SIGNATURE_ADVICE: &str =
     "let the handler check X-Hooks-Signature instead, or turn off its check of the time";
 
 /// Why the signatures of a source cannot be renewed, and what a handler must do instead.
-pub fn not_renewable(context: &RequestContext, source: &str) -> Option<String> {
+pub fn not_renewable_note(context: &RequestContext, source: &str) -> Option<String> {
     let reason = context.state.schemes.get(source)?.not_renewable?;
     let verifier = &context.state.source(source)?.verifier;
     if let Some(obstacle @ SignatureObstacle::TimeInBody(_)) = SignatureObstacle::of(verifier) {
@@ -197,7 +197,7 @@ pub fn not_renewable(context: &RequestContext, source: &str) -> Option<String> {
 
 /// Advice for a receiver that may have rejected a late event because of the provider's old
 /// signature in this attempt.
-pub fn old_signature(age_seconds: f64, attempt: &Attempt) -> String {
+pub fn old_signature_advice(age_seconds: f64, attempt: &Attempt) -> String {
     let age = wording::duration(age_seconds);
     let advice = match attempt.signature {
         Some(renewal) => wording::signature(renewal).to_owned(),
@@ -416,7 +416,7 @@ pub(crate) async fn create(
 }
 
 /// Tries the ordering key and the script of a new subscription on recent events. Returns the
-/// warnings of both.
+/// preview of the ordering key, and all warnings.
 pub(crate) async fn try_new(
     context: &RequestContext,
     subscription: &Subscription,
@@ -579,7 +579,7 @@ pub(crate) async fn update(
     Ok(Json(change_or_check(&context, &fields, &query).await?))
 }
 
-/// The longest reason for a pause, as [`PauseRequest`] documents it.
+/// The maximum length of the reason for a pause, as [`PauseRequest`] documents it.
 const MAX_REASON_CHARS: usize = 200;
 
 /// Checks the reason for a pause, and cuts it if it is too long.
@@ -620,7 +620,8 @@ pub(crate) async fn remove(context: RequestContext) -> Result<NoContent, Error> 
 const DEFAULT_OVERLAP_SECONDS: u64 = 86_400;
 const MAX_OVERLAP_SECONDS: u64 = 30 * 86_400;
 
-/// Rotates the secret of the subscription that the path names. Returns the new secret with it.
+/// Rotates the secret of the subscription that the path names. Returns the subscription and its new
+/// secret.
 pub(crate) async fn rotate(
     context: &RequestContext,
     secret: Option<Secret>,
@@ -700,8 +701,8 @@ pub(crate) async fn find_test(
     Ok(TestResult { test, note, advice })
 }
 
-/// Explains a rejected test request by the source's credential, which tests never have.
-/// `for_events` is the advice for real events, and is set if the subscription removes their
+/// Advice for a test request that may have been rejected because tests never carry the source's
+/// credential. `for_events` is the advice for real events, if the subscription removes their
 /// credential.
 fn test_advice(
     context: &RequestContext,

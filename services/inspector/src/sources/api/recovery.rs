@@ -21,7 +21,7 @@ pub(crate) async fn request(
             "accepts no events now: its page says why",
         ));
     }
-    if !context.state.recovers(name) {
+    if !context.state.has_recovery(name) {
         return Err(no_recovery(
             name,
             "has no `recover`: an administrator must set it first",

@@ -2,7 +2,7 @@
 
 use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext};
-use crate::sources::series::rates;
+use crate::sources::series::{EVENT_COUNT, rates};
 use crate::sources::store::managed::StoredSource;
 use crate::sources::store::sources::SourceHead;
 use crate::sources::store::{self, samples};
@@ -318,7 +318,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<SourceDetail>, 
     let db = context.connection().await?;
     let handshakes = store::sources::handshakes(&db, name).await?;
     let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
-    let samples = samples::read(&db, "event_count", name, day_ago).await?;
+    let samples = samples::read(&db, EVENT_COUNT, name, day_ago).await?;
     let recovery = last_runs(&context, &db, name).await?;
 
     Ok(Json(SourceDetail {
@@ -336,7 +336,7 @@ pub(crate) async fn last_runs(
     db: &Connection,
     name: &str,
 ) -> Result<Option<Recovery>, Error> {
-    if !context.caller.is_operator() || !context.state.recovers(name) {
+    if !context.caller.is_operator() || !context.state.has_recovery(name) {
         return Ok(None);
     }
 
@@ -344,7 +344,7 @@ pub(crate) async fn last_runs(
     Ok(Some(recovery))
 }
 
-/// Lets the provider set or replace its secret for a while.
+/// Lets the provider set or replace its secret in a handshake, and returns until when it may do so.
 pub(crate) async fn open_secret_window(context: &RequestContext) -> Result<OffsetDateTime, Error> {
     let source = context.param("source");
     // PostgreSQL rejects text with NUL.

@@ -88,12 +88,12 @@ pub(super) struct SourceDraft {
     /// The verifier as JSON text, to which the encrypted secrets are bound. An unchanged verifier
     /// keeps its stored text exactly, so that the secrets can still be decrypted.
     pub verifier_text: String,
-    /// The settings without the verifier and `verify_token`. In `recover`, the key is replaced by
-    /// its fingerprint.
+    /// The settings without the verifier and `verify_token`. In `recover`, the API key is replaced
+    /// by its fingerprint.
     pub settings: Map<String, Value>,
-    /// `None` keeps the stored token, and `Some(None)` erases it.
+    /// The new verify token. `None` keeps the stored token, and `Some(None)` erases it.
     pub new_verify_token: Option<Option<Secret>>,
-    /// The same for the key of `recover`.
+    /// The new API key for `recover`. `None` keeps the stored key, and `Some(None)` erases it.
     pub new_recover_key: Option<Option<Secret>>,
     has_verify_token: bool,
 }
@@ -143,7 +143,7 @@ impl SourceDraft {
             None
         };
         if same_verifier_row.is_none() && change.recover.is_none() {
-            // A new verifier erases the key of `recover`, and `recover` is useless without its key.
+            // A new verifier erases the API key in `recover`, which is useless without that key.
             settings.remove("recover");
         }
 
@@ -269,7 +269,7 @@ fn provider_chooses_secret(preset: Preset) -> bool {
     secret.is_some_and(|secret| secret.origin == SecretOrigin::Provider)
 }
 
-/// Replaces the key in a valid `recover` with its fingerprint, and returns the key.
+/// Replaces the API key in a valid `recover` with its fingerprint, and returns the key.
 fn take_key(recover: &mut Value) -> Result<Secret, FieldError> {
     let name = RecoverSettings::credential_name(recover);
     let key = read_secret(

@@ -29,7 +29,8 @@ use hooks_inspector_api::sources::{
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use serde_json::{Map, Value, json};
 
-/// The most managed sources, not counting deleted ones. Every service keeps all of them in memory.
+/// The maximum number of managed sources, not counting deleted ones. Every service keeps all of
+/// them in memory.
 const MAX_SOURCES: i64 = 1000;
 
 /// How long a replaced secret can stay valid: 30 days, as for the secrets of subscriptions.
@@ -508,7 +509,7 @@ async fn change_last_retention(
     Ok(store::set_retention(db, name, source.retention, retention_text.as_deref()).await?)
 }
 
-/// Stores a draft, with its new key for `recover` and its new verify token, if it has them.
+/// Stores a draft, with its new API key for `recover` and its new verify token, if it has them.
 async fn save(context: &RequestContext, db: &Connection, draft: &SourceDraft) -> Result<(), Error> {
     store::save(db, &draft.source, &draft.verifier_text, &draft.settings).await?;
 

@@ -38,7 +38,7 @@ pub struct ReportedResult {
     pub is_signed: bool,
     pub duration_ms: i32,
     pub status: Option<i32>,
-    /// A `ForwardError`, or one that a later release has added.
+    /// The name of a `ForwardError`. It is text, because a later release may add new names.
     pub error: Option<String>,
     pub response: Option<String>,
 }
@@ -54,7 +54,7 @@ impl ReportedResult {
 pub struct OwnResult {
     pub source: String,
     pub sequence: i64,
-    /// None if there is no result.
+    /// How long the forwarder's request took. None if no forwarder has reported a result.
     pub duration_ms: Option<i32>,
     pub status: Option<i32>,
     pub error: Option<String>,

@@ -109,7 +109,7 @@ impl StoredSource {
     }
 
     /// The settings as clients see them. The fingerprint in `recover` is removed, because a client
-    /// could send it back as if it were the key.
+    /// could send it back as if it were the API key.
     pub fn shown_members(&self) -> Map<String, Value> {
         let mut members = self.members();
         if let Some(Value::Object(recover)) = members.get_mut("recover") {
@@ -265,7 +265,7 @@ pub(crate) async fn set_verify_token(
     Ok(())
 }
 
-/// Stores the encrypted key of `recover`, or erases it.
+/// Stores the encrypted API key for `recover`, or erases it.
 pub(crate) async fn set_recover_key(
     db: &Connection,
     name: &str,

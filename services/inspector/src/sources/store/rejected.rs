@@ -21,7 +21,7 @@ hooks_core::statements! {
     CAUSES = include_str!("rejected_causes.sql");
     NEWEST_UNEXPECTED = include_str!("rejected_unexpected.sql");
 
-    /// How many requests one source or all have rejected within a day.
+    /// How many requests `$source` has rejected within a day. Null means all sources.
     COUNT_OF_DAY =
         "select coalesce(sum(requests), 0)::bigint as count
          from hooks_relay.rejections_since(now() - interval '1 day')
@@ -66,7 +66,8 @@ pub(crate) async fn list(
         .await?)
 }
 
-/// A group of a source's stored requests that were rejected with the same verdict.
+/// A group of a source's stored requests that were rejected with the same *verdict*, such as
+/// `bad_signature`.
 #[derive(Debug, FromRow)]
 pub struct RejectionCause {
     #[from_row(flatten)]
@@ -105,8 +106,8 @@ pub(crate) async fn show(
     Ok(Some((RejectedRequest::try_from_row(row)?, request)))
 }
 
-/// The newest rejected request, apart from samples of `hooksctl send` and from the wrong signatures
-/// with which some providers deliberately test a URL.
+/// The newest rejected request, apart from sample events sent by `hooksctl send` and from the wrong
+/// signatures with which some providers deliberately test a URL.
 pub(crate) async fn newest_unexpected(
     db: &Connection,
     source: &Source,

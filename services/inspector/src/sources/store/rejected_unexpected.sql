@@ -1,4 +1,4 @@
--- The newest rejected request of a source that is not a sample of `hooksctl send`.
+-- The newest rejected request of a source that was not sent by `hooksctl send`.
 --
 -- Some providers test a URL with both valid and wrong signatures. So wrong signatures within
 -- $window_seconds of such a check are skipped too, unless $is_rejecting says that the source keeps

@@ -87,7 +87,7 @@ pub(crate) async fn beginning(
     Ok(row.at)
 }
 
-/// The first sampled event count of each of these sources since then.
+/// The first sampled event count of each of these sources, at or after `since`.
 pub(crate) async fn first_event_counts(
     db: &Connection,
     sources: &[&str],

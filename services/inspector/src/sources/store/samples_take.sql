@@ -2,7 +2,7 @@
 -- and to a subject, such as one source. For each source, it records the number of events, the
 -- listeners, and the requests rejected in the previous minute. For each subscription, it records
 -- the lag in events and in seconds, and for each service the running processes. The minute is part
--- of the key, so only one process writes.
+-- of the primary key, so only one process writes.
 --
 -- The series `total` combines all subjects of another series, whose name is then the subject. That
 -- way, the overview's plots cost the same with any number of sources and subscriptions. The totals

@@ -51,14 +51,15 @@ pub struct SourceHead {
     /// The sequence of its newest event, or 0. Less than `sequence` until the first event after a
     /// restore.
     pub newest: i64,
-    /// None if the source has no event yet.
+    /// When its newest event was received. None if the source has no event yet.
     pub received_at: Option<OffsetDateTime>,
-    /// The sequence of its newest event that is not a sample of `hooksctl send`.
+    /// The sequence of its newest event that was not sent by `hooksctl send`.
     pub provider_sequence: Option<i64>,
     pub provider_received_at: Option<OffsetDateTime>,
     pub listeners: i64,
     pub subscriptions: i64,
-    /// The last verdict, if the source currently rejects requests.
+    /// Why the last request was rejected, such as `bad_signature`, if the source currently rejects
+    /// requests.
     pub rejecting: Option<String>,
 }
 
@@ -119,7 +120,7 @@ pub(crate) async fn handshakes(
 #[derive(Debug, FromRow)]
 pub struct CapturedSecret {
     pub captured_at: OffsetDateTime,
-    /// Until this time, another handshake may replace it.
+    /// Until this time, another handshake may replace the secret.
     pub renewable_until: Option<OffsetDateTime>,
 }
 
@@ -150,7 +151,7 @@ pub(crate) async fn locations(db: &Connection) -> Result<BTreeMap<String, Locati
     db.rows(query!(LOCATIONS)).await?.iter().map(read).collect()
 }
 
-/// As [`locations`], for one source. Empty if the source has no row.
+/// Like [`locations`], for one source. Empty if the source has no row.
 pub(crate) async fn source_locations(
     db: &Connection,
     source: &str,

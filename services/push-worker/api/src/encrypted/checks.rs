@@ -110,7 +110,7 @@ impl EncryptedSettings {
     }
 }
 
-const NO_CONTROL: &str = "must not contain control characters, such as a line break";
+const CONTROL_ERROR: &str = "must not contain control characters, such as a line break";
 
 fn has_control(text: &str) -> bool {
     text.contains(char::is_control)
@@ -169,7 +169,7 @@ fn header_errors(headers: &Headers, signing_headers: &[String]) -> Vec<FieldErro
         } else if !earlier_names.insert(key) {
             "is a duplicate; names are compared without case, and `_` equals `-`"
         } else if has_control(value.expose()) {
-            NO_CONTROL
+            CONTROL_ERROR
         } else {
             continue;
         };
@@ -225,10 +225,10 @@ impl BasicAuth {
             reject("basic_auth.username", "must not contain a colon");
         }
         if has_control(username) {
-            reject("basic_auth.username", NO_CONTROL);
+            reject("basic_auth.username", CONTROL_ERROR);
         }
         if has_control(password) {
-            reject("basic_auth.password", NO_CONTROL);
+            reject("basic_auth.password", CONTROL_ERROR);
         }
         if username.len() + password.len() > MAX_CREDENTIAL_BYTES {
             reject("basic_auth", "must not be larger than 5 KiB");
@@ -247,13 +247,13 @@ impl OAuth2 {
             reject("oauth2.client_id", "must not be empty");
         }
         if has_control(&self.client_id) {
-            reject("oauth2.client_id", NO_CONTROL);
+            reject("oauth2.client_id", CONTROL_ERROR);
         }
         if secret.is_empty() {
             reject("oauth2.client_secret", "must not be empty");
         }
         if has_control(secret) {
-            reject("oauth2.client_secret", NO_CONTROL);
+            reject("oauth2.client_secret", CONTROL_ERROR);
         }
 
         if !self.scopes.iter().all(|scope| is_scope(scope)) {

@@ -6,11 +6,11 @@ use crate::settings::SubscriptionSettings;
 use hooks_core::FieldError;
 use url::Url;
 
-/// A secret of the settings.
+/// One secret in a subscription's settings.
 struct SecretField<'a> {
     /// Where it is in the settings, such as `headers.X-Api-Key`.
     path: String,
-    /// Whether token requests use it.
+    /// Whether OAuth2 token requests use it.
     goes_to_token_url: bool,
     secret: &'a mut SecretText,
 }
@@ -32,7 +32,7 @@ impl<'a> SecretField<'a> {
         }
     }
 
-    /// Whether the secret is at this path. Only the names of headers are compared without case.
+    /// Whether the secret is at this path. Only header names are compared case-insensitively.
     fn has_path(&self, path: &str) -> bool {
         if path.starts_with("headers.") {
             self.path.eq_ignore_ascii_case(path)

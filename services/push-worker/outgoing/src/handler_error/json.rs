@@ -27,7 +27,8 @@ const TRACE_NAMES: [&str; 4] = ["stack", "stacktrace", "trace", "details"];
 /// The member in which Pydantic echoes the event. It is skipped, because the event may have a
 /// `message` of its own.
 const INPUT_NAME: &str = "input";
-/// How many strings are joined: enough for an exception's name, its message and a field.
+/// The maximum number of strings that are joined into a message. It is enough for an exception's
+/// name, its message and a field.
 const MAX_PARTS: usize = 3;
 
 /// Joins the first strings that describe the error. `None` if no member has such a string.

@@ -3,7 +3,8 @@
 use super::pattern::is_filler;
 use super::text::{is_file_location, is_word_character};
 
-/// How many lines are considered as the message. Later lines are mostly stack traces and code.
+/// The maximum number of lines that are candidates for the message. Later lines are mostly stack
+/// traces and code.
 const MAX_CANDIDATES: usize = 5;
 /// A heading of up to this many words only introduces the message, as "KeyError at /hook" does.
 const MAX_INTRODUCTION_WORDS: usize = 4;

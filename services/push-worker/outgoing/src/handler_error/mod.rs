@@ -1,8 +1,8 @@
 //! Finds a handler's error in its response, without knowing which framework wrote it (ADR 61).
 //!
-//! The *headline* is the error message in one line, and the *key* is a hash that groups similar
-//! errors. A *dump* is a list of variables or headers, as debug pages have. Dumps are never stored,
-//! because they can contain secrets that we don't know and so can't mask.
+//! The *headline* is the error message in one line, and the *error key* is a hash that groups
+//! similar errors. A *dump* is a list of variables or headers, as debug pages have. Dumps are never
+//! stored, because they can contain secrets that we don't know and so can't mask.
 //!
 //! Every step takes linear time, and none is recursive. The results are as untrusted as the
 //! response, so they must be escaped wherever they are shown.
@@ -93,8 +93,9 @@ pub fn headline(stored: &str) -> String {
     cut_between_words(&extract.message, MAX_HEADLINE_BYTES).to_owned()
 }
 
-/// The function that raised the error, such as `Shop.Orders.Pay`. It is part of the key, so it
-/// distinguishes groups that have the same headline. `stored` must be masked as for [`headline`].
+/// The function that raised the error, such as `Shop.Orders.Pay`. It is part of the error key, so
+/// it distinguishes groups that have the same headline. `stored` must be masked as for
+/// [`headline`].
 pub fn first_function(stored: &str) -> Option<String> {
     let extract = ErrorExtract::of(cut(stored, MAX_READ_BYTES));
     frames::function(&extract.frame)

@@ -43,10 +43,10 @@ fn serve(output: &mut File) -> io::Result<std::convert::Infallible> {
         let job: ScriptJob = serde_json::from_slice(&read_part(&mut input)?)?;
         let body = read_part(&mut input)?;
 
-        sandbox::end_after(TIME_LIMIT + GRACE)?;
+        sandbox::kill_after(TIME_LIMIT + GRACE)?;
         send(output, &Reply::Started, &[])?;
         let outcome = engine.run(job, body.into());
-        sandbox::end_after(Duration::ZERO)?;
+        sandbox::kill_after(Duration::ZERO)?;
 
         let (result, new_body) = match outcome {
             Ok(HandlerOutput { returned, body }) => (Ok(returned), body),

@@ -41,11 +41,11 @@ pub struct Engine {
     logs: Rc<RefCell<Logs>>,
 }
 
-/// The result of a handler, and the new body.
+/// What a script's handler has produced.
 #[derive(Default)]
 pub struct HandlerOutput {
     pub returned: HandlerResult,
-    /// Empty if the body is unchanged.
+    /// The new body, which is empty if the handler has not changed it.
     pub body: String,
 }
 

@@ -4,7 +4,7 @@ use super::{MAX_BODY_BYTES, MAX_MEMORY_BYTES, TIME_LIMIT};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The longest message that stays readable in a table of attempts.
+/// The maximum length of a message, so that it stays readable in a table of attempts.
 const MAX_MESSAGE_CHARS: usize = 500;
 
 /// Why a script produced no request. The caller must not send the original request instead.
@@ -26,7 +26,8 @@ pub enum Error {
 pub struct ScriptError {
     /// What failed.
     pub kind: ErrorKind,
-    /// One line of at most 500 characters. It can quote the event.
+    /// The description of the failure, in one line of at most 500 characters. It can quote the
+    /// event.
     pub message: String,
     /// The line of the script, counted from 1, if it is known.
     pub line: Option<u32>,

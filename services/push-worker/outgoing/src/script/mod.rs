@@ -35,7 +35,7 @@ use std::time::Duration;
 pub const IS_SUPPORTED: bool = cfg!(unix);
 /// The maximum size of a script, which is compiled anew for every event.
 pub const MAX_SCRIPT_BYTES: usize = 64 << 10;
-/// The longest body that a script can receive, after decompression, or return.
+/// The maximum size of a body that a script receives (after decompression) or returns.
 pub const MAX_BODY_BYTES: usize = 1 << 20;
 /// The processor time that a script may use for one event. Waiting for the processor doesn't count.
 pub const TIME_LIMIT: Duration = Duration::from_secs(1);

@@ -1,5 +1,5 @@
-//! The messages between parent and child. The parent sends a [`ScriptJob`]. The child replies with
-//! [`Reply::Started`] and then [`Reply::Done`].
+//! The messages between the parent process and a child process that runs scripts. The parent sends
+//! a [`ScriptJob`]. The child replies with [`Reply::Started`] and then [`Reply::Done`].
 //!
 //! Each message is sent as a *frame* of two parts: the message as JSON, and a body. Each part is
 //! preceded by its length, a big-endian `u32`.
@@ -15,19 +15,19 @@ use std::io;
 pub const CHILD_ARGUMENT: &str = "--run-scripts";
 /// The maximum size of a [`HandlerResult`] as JSON. It must have room for all headers of an event.
 pub const MAX_RETURNED_BYTES: usize = 256 << 10;
-/// The most lines of `console.log` output, about two screens.
+/// The maximum number of lines of `console.log` output, which is about two screens.
 const MAX_LOG_LINES: usize = 100;
-/// The longest log line. It has room for a small payload.
+/// The maximum length of a log line. It leaves room for a small payload.
 const MAX_LOG_CHARS: usize = 2_000;
-/// The longest part of a reply. It has room for the longest body, or for all log lines and a
-/// [`HandlerResult`].
+/// The maximum size of each part of a reply. It leaves room for the largest body, or for all log
+/// lines and a [`HandlerResult`].
 pub const MAX_PART_BYTES: usize = 2 << 20;
 
 /// A request to run a script. The frame's body is the event's body, as stored.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ScriptJob {
     pub script: String,
-    /// Without an event, the child only checks the script.
+    /// The event to run the script on. Without an event, the child only checks the script.
     pub event: Option<JobEvent>,
 }
 

@@ -178,8 +178,8 @@ fn check_length(url: &str) -> Result<(), ScriptError> {
 }
 
 /// Appends the path and query from a Hookdeck-style script to the subscription's URL. For a part
-/// that the script left unchanged, the event's own is used, but only if the subscription preserves
-/// paths.
+/// that the script left unchanged, the event's own path or query is used, but only if the
+/// subscription preserves paths.
 fn hookdeck_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, ScriptError> {
     let is_preserved = view.input.url != view.input.base_url;
     let fallback = if is_preserved {
@@ -198,7 +198,7 @@ fn hookdeck_url(view: &ScriptView<'_>, returned: &HandlerResult) -> Result<Url, 
         .map_err(|error| ScriptError::invalid(error.to_string()))
 }
 
-/// Puts the sender's credentials back into the query, replacing parameters of the same name.
+/// Puts the provider's credentials back into the query, replacing parameters of the same name.
 fn restore_hidden_parameters(view: &ScriptView<'_>, url: &mut Url) {
     if view.hidden_parameters.is_empty() {
         return;

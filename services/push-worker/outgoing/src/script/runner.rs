@@ -1,5 +1,6 @@
 //! Runs scripts in a small pool of child processes, which all callers share fairly. Each call has a
-//! *key*, such as a subscription's id, and calls with the same key run one after another.
+//! *key* that names its queue, such as a subscription's id, and calls with the same key run one
+//! after another.
 
 use super::process::Process;
 use super::protocol::{JobEvent, JobOutput, ScriptJob, frame};
@@ -20,7 +21,7 @@ use tokio::sync::Semaphore;
 pub const MAX_CHILDREN: usize = 2;
 /// How long [`Runner::check`] waits for a free child, while a user waits for the response.
 const CHECK_WAIT: Duration = Duration::from_secs(15);
-/// All checks share this key.
+/// The key of the queue that all calls of [`Runner::check`] share.
 const CHECK_KEY: &str = "";
 
 /// Runs scripts in up to [`MAX_CHILDREN`] child processes, which start on demand. Clones share the

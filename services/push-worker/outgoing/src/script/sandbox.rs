@@ -13,8 +13,8 @@ pub const HAS_SECCOMP: bool = cfg!(all(
 pub const PROCESS_NAME: &std::ffi::CStr = c"hooks-script";
 /// The first file descriptor after standard input, output and error.
 const FIRST_INHERITED_DESCRIPTOR: libc::c_int = 3;
-/// The most descriptors to close one by one, in case the process has no limit on open files. It is
-/// Linux's default ceiling for that limit.
+/// The maximum number of descriptors to close one by one, in case the process has no limit on open
+/// files. It is Linux's default ceiling for that limit.
 const MAX_DESCRIPTORS: libc::c_int = 1 << 20;
 
 /// Isolates this process for the rest of its life. Call it while there is one thread and no open
@@ -90,7 +90,7 @@ fn close_inherited_descriptors() {
 
 /// Makes the kernel kill this process with `SIGPROF` once it has used `limit` more processor time.
 /// A limit of zero cancels the timer.
-pub fn end_after(limit: Duration) -> io::Result<()> {
+pub fn kill_after(limit: Duration) -> io::Result<()> {
     let timer = libc::itimerval {
         it_interval: libc::timeval {
             tv_sec: 0,

@@ -45,7 +45,7 @@ pub struct ScriptView<'a> {
     pub headers: HeaderMap,
     /// The destination without `hidden_parameters`.
     pub url: Url,
-    /// The sender's credentials in the destination's query, as `name=value`.
+    /// The provider's credentials in the destination's query, as `name=value`.
     pub hidden_parameters: Vec<&'a str>,
     /// The event's path and query, without credentials.
     pub sub_path: SubPath,
@@ -58,7 +58,7 @@ impl<'a> ScriptView<'a> {
 
         let query = input.url.query().unwrap_or_default();
         let (hidden_parameters, visible_parameters): (Vec<_>, Vec<_>) = pairs(query)
-            .partition(|pair| is_sender_credential(pair, &masked_pairs, input.base_url));
+            .partition(|pair| is_provider_credential(pair, &masked_pairs, input.base_url));
 
         let mut url = input.url.clone();
         if !hidden_parameters.is_empty() {
@@ -102,7 +102,7 @@ impl<'a> ScriptView<'a> {
 }
 
 /// Whether a query parameter is masked in the event, and is not part of the subscription's URL.
-fn is_sender_credential(pair: &str, masked_pairs: &[&str], base_url: &Url) -> bool {
+fn is_provider_credential(pair: &str, masked_pairs: &[&str], base_url: &Url) -> bool {
     let has_masked_name = masked_pairs
         .iter()
         .any(|masked| parameter_name(masked) == parameter_name(pair));

@@ -27,7 +27,8 @@ pub struct Credentials {
     /// The headers to add, including the `Authorization` of `basic_auth`.
     headers: Headers,
     oauth2: Option<(oauth2::Client, TokenCache)>,
-    /// None uses the system trust store and no client certificate.
+    /// The subscription's own TLS settings. If None, requests use the system trust store and no
+    /// client certificate.
     pub tls: Option<TlsClient>,
     /// The secrets to mask if a response repeats them.
     secrets: Secrets,

@@ -31,11 +31,11 @@ pub struct TokenCache {
 
 #[derive(Debug, Default)]
 struct CacheState {
-    /// The last result, and until when it is used.
+    /// The result of the last token request, and the time at which it expires.
     cached: Option<(TokenResult, Instant)>,
     discarded_at: Option<Instant>,
-    /// How long after `discarded_at` the next discard is allowed. Reset to zero when the receiver
-    /// accepts a token, but `MIN_PAUSE` always applies.
+    /// How long after `discarded_at` the next discard is allowed. It is reset to zero when the
+    /// receiver accepts a token, but `MIN_PAUSE` always applies.
     pause: Duration,
 }
 

@@ -50,14 +50,14 @@ const PAGE: PageLimit = PageLimit {
     events: 200,
     bytes: 4 << 20,
 };
-/// The most deliveries that one statement creates. The matches of a single subscription are never
-/// split, so they may exceed this.
+/// The maximum number of deliveries that one statement creates. The matches of a single
+/// subscription are never split, so they may exceed this.
 const MAX_CREATED: usize = 2_000;
 /// How many matches a subscription with a backlog collects before they are written. Few large
 /// writes are better, because each competes with claims for the cursor row. But a subscription that
 /// was full is only sure to have room for 500 deliveries (`filtered.sql`).
 const MAX_UNWRITTEN: usize = 400;
-/// How often to write cursors if nothing matches.
+/// How often to write cursors if no event matches.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// When to look again at subscriptions that were full, or whose cursor was locked.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -68,7 +68,7 @@ const MAX_ROUND: Duration = Duration::from_millis(250);
 /// reads all cursors, which costs more than a page.
 const BACKLOG_TIME: Duration = Duration::from_millis(50);
 
-/// How many compiled filters stay in memory.
+/// The maximum number of compiled filters in memory.
 const MAX_FILTERS: usize = 10_000;
 
 /// The subscriptions of one source that have new events.
@@ -100,7 +100,8 @@ pub struct FilterTask {
     metrics: Metrics,
     backoff: ReconnectBackoff,
     isolation: Isolation,
-    /// Whether any subscription has a filter or a key. If not, the task ignores notifications.
+    /// Whether any subscription has a filter or an ordering key. If not, the task ignores
+    /// notifications.
     any_filter_exists: bool,
     /// The compiled rules, by `filter_id`.
     filters: HashMap<Uuid, Arc<FilterRules>>,
@@ -385,8 +386,8 @@ impl FilterTask {
         }
     }
 
-    /// Compiles the filters that are not in memory yet. Disables a subscription whose filter or key
-    /// is invalid.
+    /// Compiles the filters that are not in memory yet. Disables a subscription whose filter or
+    /// ordering key is invalid.
     async fn load_filters(
         &mut self,
         connection: &Connection,
@@ -593,8 +594,8 @@ impl FilterTask {
         Ok(())
     }
 
-    /// Adds to the metrics of excluded events, events without a key, and replaced deliveries.
-    /// Counts only up to the new cursor, because later events will be filtered again.
+    /// Adds to the metrics of excluded events, events without an ordering key, and replaced
+    /// deliveries. Counts only up to the new cursor, because later events will be filtered again.
     fn update_metrics(&self, progress: &FilterProgress, moved: &MovedCursor) {
         let name = &moved.name;
 

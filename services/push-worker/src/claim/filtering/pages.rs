@@ -5,7 +5,7 @@ use crate::store::EventPage;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// How many pages stay in memory at most. A look-up may have to search all of them.
+/// The maximum number of pages in memory. A look-up may have to search all of them.
 const MAX_PAGES: usize = 500;
 /// The limit for the total size of the cached events. A parsed body needs up to four times its size
 /// on top of that.
@@ -13,7 +13,7 @@ const MAX_BYTES: usize = 16 << 20;
 /// The memory that an event needs besides its target, headers and body.
 const OVERHEAD_BYTES: usize = 1 << 10;
 
-/// Pages of all sources. The oldest are dropped first.
+/// Pages of all sources. The oldest pages are evicted first.
 #[derive(Debug, Default)]
 pub struct PageCache {
     /// Each page with the name of its source, oldest first.
@@ -31,7 +31,7 @@ impl PageCache {
             .map(|(_, page)| page.clone())
     }
 
-    /// Adds a page, and drops the oldest ones beyond the limits.
+    /// Adds a page, and evicts the oldest pages while the cache exceeds its limits.
     pub fn add(&mut self, source: &str, page: Arc<EventPage>) {
         self.bytes += size(&page);
         self.pages.push_back((source.to_owned(), page));

@@ -8,7 +8,7 @@ use hooks_push_api::KeyRule;
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// A subscription's compiled filter and key rule, which decide which events get a delivery, and
+/// A subscription's compiled filter and [`KeyRule`], which decide which events get a delivery, and
 /// with which ordering key. A `filter_id` identifies one version of these rules.
 #[derive(Debug)]
 pub struct FilterRules {
@@ -109,7 +109,7 @@ impl FilterProgress {
     }
 
     /// Counts the matching events up to `cursor` that have no ordering key. Returns None if the
-    /// subscription does not use keys.
+    /// subscription does not use ordering keys.
     pub fn without_key_until(&self, cursor: i64) -> Option<u64> {
         let without_key = self
             .matching

@@ -19,8 +19,9 @@ use crate::store::{Ceilings, ClaimPlan, LockedSubscription, SearchLimits};
 use hooks_push_api::WindowReason;
 use std::time::Duration;
 
-/// The most deliveries of one subscription in one claim. With small claims, the worker sends one
-/// batch while the database claims the next. With large claims, they would wait for each other.
+/// The maximum number of deliveries that one claim takes from a subscription. With small claims,
+/// the worker sends one batch while the database claims the next. With large claims, the worker and
+/// the database would wait for each other.
 pub const MAX_PER_SUBSCRIPTION: usize = 100;
 
 /// A subscription with a broken receiver is *throttled* once this many of its deliveries wait for a
@@ -41,7 +42,8 @@ const LOOKAHEAD: usize = 20;
 /// Replaces [`LOOKAHEAD`] while first attempts start slowly, because retries would otherwise wait
 /// behind them for a long time. It covers all the deliveries that a filter creates in advance.
 const LONG_LOOKAHEAD: usize = 1000;
-/// First attempts count as slow if the window is below this size, at which every window starts.
+/// First attempts count as slow if the window is below this size, which is the initial size of
+/// every window.
 const SMALL_WINDOW: usize = 10;
 
 /// The shortest wait for a rate limit. If the rate allows more than one request in this time, each
@@ -57,12 +59,12 @@ const SKIPPED_DELAY: Duration = Duration::from_millis(50);
 /// How many events to examine when looking for the newest untried event ([`should_try_newest`]).
 pub const NEWEST_SEARCH_STEPS: i64 = 1000;
 
-/// How many deliveries a claim reads at most when it measures a subscription.
+/// The limits for counting a subscription's deliveries before a claim is planned.
 pub const SEARCH_LIMITS: SearchLimits = SearchLimits {
-    due: MAX_PER_SUBSCRIPTION as i32,
-    waiting_retries: THROTTLE_BACKLOG,
-    // Larger than the number to find, because untried deliveries can lie between the retries.
-    waiting: 3 * THROTTLE_BACKLOG,
+    max_due: MAX_PER_SUBSCRIPTION as i32,
+    max_waiting_retries: THROTTLE_BACKLOG,
+    // This exceeds `max_waiting_retries`, because untried deliveries can lie between the retries.
+    max_open_deliveries: 3 * THROTTLE_BACKLOG,
 };
 
 /// What this worker can offer a subscription.
@@ -76,8 +78,9 @@ pub struct Quota {
     pub is_limited_by_script: bool,
 }
 
-/// Plans the claim for one subscription. Unless the subscription is ordered, the ceilings `due` and
-/// `new_events` add up to at most its [`room`].
+/// Plans the claim for one subscription by setting its *ceilings*: the maximum number of deliveries
+/// of each kind to take. Unless the subscription is ordered, the ceilings `due` and `new_events`
+/// add up to at most its [`room`].
 pub fn plan(subscription: &LockedSubscription, quota: Quota) -> ClaimPlan<'_> {
     let ceilings = if subscription.ordered {
         ordered_ceilings(subscription, quota)
@@ -331,9 +334,9 @@ fn revisit_delay(
         return None;
     }
 
-    // The plan held retries back in case advancing the keys made first attempts due, and that room
-    // may have stayed unused. This claim has cleared the changed keys, so the next claim can give
-    // the retries all the room.
+    // The plan held retries back in case advancing the ordering keys made first attempts due, and
+    // that room may have stayed unused. This claim has cleared the changed keys, so the next claim
+    // can give the retries all the room.
     let has_room = !subscription.ordered && room(subscription, quota) > 0;
     if has_room && subscription.has_changed_keys && subscription.due_retries > 0 {
         return Some(Duration::ZERO);

@@ -175,7 +175,7 @@ fn retries_get_half_of_the_window_while_untried_events_wait() {
             [1, 0, 5],
         ),
         (
-            "a turn may pass",
+            "a key may advance",
             &[due_retries, keyed, |one| one.has_changed_keys = true],
             [5, 0, 0],
         ),
@@ -381,7 +381,7 @@ fn revisit_follows_what_has_stopped_the_claim() {
             0,
             after(50),
         ),
-        ("no turn has passed", &[keyed], 0, 0, result()),
+        ("no key has advanced", &[keyed], 0, 0, result()),
     ];
     for (name, changes, deliveries, cursor_steps, expected) in cases {
         let taken = AmountTaken {

@@ -230,7 +230,7 @@ impl Windows {
 }
 
 impl PendingSample {
-    /// Adds the request's result to its round. `drop` does the work when this method returns.
+    /// Adds the request's result to its round. That happens in `drop`, when this method returns.
     pub fn finish(mut self, sample: RequestSample) {
         self.sample = Some(sample);
     }

@@ -15,10 +15,10 @@ use hooks_push_api::WindowReason;
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-/// The fewest requests in a round, unless the window is small. A round is then as long as the
-/// window.
+/// The minimum number of requests in a round. It doesn't apply to a small window, where a round has
+/// as many requests as the window allows.
 const MIN_ROUND_LENGTH: usize = 20;
-/// The most requests in a round.
+/// The maximum number of requests in a round.
 const MAX_ROUND_LENGTH: usize = 50;
 
 /// Response times that differ by less than this count as equal.
@@ -62,7 +62,7 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
 /// What the rule needs to know about a finished request.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RequestSample {
-    /// None if there was no response.
+    /// The HTTP status, or None if there was no response.
     pub status: Option<u16>,
     /// The time from sending the request to its response.
     pub response_time: Duration,

@@ -28,7 +28,8 @@ full_buckets as (
 old_responses as (
     delete from hooks_relay.idempotency_keys where created_at < now() - interval '1 day' returning 1
 ),
--- Totals stay for 32 periods, because a plot has at most 31 bars. That is at most eight days.
+-- The total behind a bar of a plot stays for 32 times the bar's width, because a plot has at most
+-- 31 bars. That is at most eight days.
 old_totals as (
     delete from hooks_relay.attempt_totals
     where starts_at < now() - 32 * make_interval(mins => minutes)

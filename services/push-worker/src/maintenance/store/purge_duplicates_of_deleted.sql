@@ -1,4 +1,5 @@
--- Deletes the duplicates whose event is gone, within a range of one source's sequences.
+-- Deletes the records of duplicates whose original event was deleted, within a range of one
+-- source's sequences.
 delete from hooks_relay.duplicates duplicate
 where duplicate.source = $source
     and duplicate.sequence between $first_sequence and $last_sequence

@@ -331,7 +331,7 @@ impl Play<'_> {
 
         store::release(&self.driver.claiming, &[claim.id], &[claim.token])
             .await
-            .expect("given back");
+            .expect("released");
         self.reference
             .release(index_of(claim.sequence), claim.token);
         self.compare(&[]).await

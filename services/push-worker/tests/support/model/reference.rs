@@ -616,7 +616,7 @@ impl Reference {
             }
         }
 
-        // ADR 37: a retry that has lost the turn "is due as soon as it gets the turn back".
+        // A retry that is no longer the head is due as soon as it is the head again (ADR 37).
         for index in 0..self.events.len() {
             let event = &self.events[index];
             let is_queue_claimed = self

@@ -91,7 +91,7 @@ pub enum Activity {
     Claim(usize, usize),
     /// Records the result of the worker's oldest request.
     Record(usize, Response),
-    /// Gives back its oldest claim.
+    /// Releases its oldest claim.
     Release(usize),
     LoseLeases(usize),
     /// Reads, writes, claims, and records this response for all its requests.

@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 
 /// The trace of an event: the provider's, if it sent a W3C `traceparent`, otherwise a new one. The
-/// relay derives its ids from the event id. All services therefore compute the same ids without
-/// storing or exchanging them.
+/// relay derives its trace and span ids from the event id. All services therefore compute the same
+/// ids without storing or exchanging them.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TraceContext {
     pub(super) trace: TraceId,

@@ -109,7 +109,7 @@ impl Check for Braintree {
         format!("form field {SIGNATURE}")
     }
 
-    fn handshake(&self) -> Option<&'static str> {
+    fn handshake_kind(&self) -> Option<&'static str> {
         Some("hmac")
     }
 

@@ -26,7 +26,8 @@ pub(crate) const TIMESTAMP: &str = "x-contentful-timestamp";
 
 /// All of Contentful's secrets have this length.
 const SECRET_LENGTH: usize = 64;
-/// The most signed headers that are read. Contentful signs fewer; the rest of a list is ignored.
+/// The maximum number of signed headers that are read. Contentful signs fewer; the rest of a list
+/// is ignored.
 const MAX_HEADERS: usize = 100;
 
 /// The characters that JavaScript's `encodeURIComponent` escapes.
@@ -233,15 +234,15 @@ impl Check for Contentful {
         let signature = Encoding::Hex.encode(&key.digest(&text));
 
         let mut headers = view.request.headers.to_vec();
-        renewable::replace(&mut headers, TIMESTAMP, &time);
-        renewable::replace(&mut headers, SIGNATURE, &signature);
+        renewable::replace_header(&mut headers, TIMESTAMP, &time);
+        renewable::replace_header(&mut headers, SIGNATURE, &signature);
         Some(RenewedSignature {
             headers,
             has_same_secret: original.is_some(),
         })
     }
 
-    fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         let time = view.required_header(TIMESTAMP).ok()?;
         let text = self.signed_text(view, &self.path(view), &time)?;
         Some(Sha256::digest(text).into())

@@ -32,7 +32,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 }
 
 /// Parses a network or a single address. Converts IPv4-mapped networks (`::ffff:192.0.2.0/120`) to
-/// IPv4, as is done for senders.
+/// IPv4, because senders' addresses are converted too.
 pub(crate) fn network(text: &str) -> Result<IpNet, SettingsError> {
     let network = text
         .trim()

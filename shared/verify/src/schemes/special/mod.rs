@@ -1,4 +1,4 @@
-//! Schemes that the declarative format cannot express.
+//! Scheme types with their own code, because a template in `signed` cannot describe them.
 
 pub(super) mod adyen;
 pub(super) mod app_store;

@@ -115,7 +115,7 @@ impl Check for Paypal {
         Err(Rejection::bad_signature("the signature does not match"))
     }
 
-    fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         let text = signed_text(view, "").ok()?;
         let hash = Sha256::new()
             .chain_update(text)

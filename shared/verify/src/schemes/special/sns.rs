@@ -224,7 +224,7 @@ impl Check for Sns {
         Ok(Some(time))
     }
 
-    fn handshake(&self) -> Option<&'static str> {
+    fn handshake_kind(&self) -> Option<&'static str> {
         Some("subscription")
     }
 
@@ -253,7 +253,7 @@ impl Check for Sns {
         }))
     }
 
-    fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         Some(Sha256::digest(SnsMessage::parse(view)?.signed_text()).into())
     }
 

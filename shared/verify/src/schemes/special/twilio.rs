@@ -221,7 +221,7 @@ impl Check for Twilio {
 
         let key = MacKey::new(Hash::Sha1, signing_key(&self.tokens)?);
         changes.set_header(SIGNATURE, Encoding::Base64.encode(&key.digest(&text)));
-        changes.replace(SETTINGS);
+        changes.remove_header(SETTINGS);
         Ok(())
     }
 

@@ -22,8 +22,8 @@ const BLOCK_BYTES: u64 = 64 << 10;
 #[derive(Debug)]
 pub struct ExportTarget {
     file: Option<OutputFile>,
-    /// The length to which the file is truncated before the first write. Truncating waits until
-    /// then, so that a run that fails earlier leaves the file unchanged.
+    /// The length to which the file is truncated before the first write. Truncating waits for that
+    /// write, so that a run that fails earlier leaves the file unchanged.
     truncate_to: Option<u64>,
     last_sequence: Option<i64>,
     endings: LineEndings,
@@ -154,7 +154,7 @@ impl ExportTarget {
 struct OutputFile {
     path: PathBuf,
     file: File,
-    /// Whether this run has created it.
+    /// Whether this run has created the file.
     is_new: bool,
 }
 

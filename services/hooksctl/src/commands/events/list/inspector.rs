@@ -13,8 +13,8 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::events::{EventSummary, SearchQuery};
 use time::{Duration, OffsetDateTime};
 
-/// How many more events than it needs `--asc` may read from a period. A period that has even more
-/// events is split in two (see [`oldest`]).
+/// With `--asc`, how many events beyond those needed may be read from one time range. A range that
+/// has even more events is split in two (see [`oldest`]).
 const SPARE_EVENTS: usize = 50;
 
 /// Returns the matching events within the limit, in the order of the list.
@@ -65,7 +65,8 @@ pub(crate) async fn search(
     Ok((events, remainder))
 }
 
-/// Limits the period to the times of the events that `--after` and `--before` name.
+/// Narrows the query's time range to the arrival times of the events that `--after` and `--before`
+/// name.
 async fn narrow_to_numbers(
     inspector: &Inspector,
     source: &str,

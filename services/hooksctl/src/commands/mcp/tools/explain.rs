@@ -18,11 +18,12 @@ use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The most subscriptions in each list of an explanation. Each delivery takes a request.
+/// The maximum number of subscriptions in each list of an explanation. Each delivery takes a
+/// request.
 const MAX_SUBSCRIPTIONS: usize = 20;
 /// How many of a delivery's most recent attempts an explanation includes.
 const MAX_ATTEMPTS: usize = 5;
-/// The most headers in an explanation. Providers and their proxies send about 30.
+/// The maximum number of headers in an explanation. Providers and their proxies send about 30.
 const MAX_HEADERS: usize = 64;
 /// Anybody can send a request that gets rejected, so this and the following limits keep its text to
 /// about 2 KB. That is enough for real header names and signatures.

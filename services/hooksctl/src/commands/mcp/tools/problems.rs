@@ -10,7 +10,8 @@ use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Enough for advice that names several causes, with their commands.
+/// The maximum length of a problem's advice. It is enough for advice that names several causes,
+/// with their commands.
 const MAX_ADVICE_BYTES: usize = 1024;
 
 /// Lists what is wrong now with sources, subscriptions and the relay, the most urgent first.

@@ -17,7 +17,8 @@ use serde_json::json;
 use std::collections::HashSet;
 use std::path::Path;
 
-/// The most masked headers to warn about. Without a limit, every line could cause a new warning.
+/// The maximum number of masked headers to warn about. Without a limit, every line could cause a
+/// new warning.
 const MAX_MASK_WARNINGS: usize = 10;
 
 pub(crate) async fn run(global: &Global, args: &Args, path: &Path, to: &str) -> Result<()> {

@@ -20,13 +20,14 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read as _};
 use std::path::Path;
 
-/// Enough for a body of 40 MiB, even if JSON escapes each of its bytes as six (`\u0000`).
+/// The maximum length of a line. It is enough for a body of 40 MiB, even if JSON escapes each of
+/// its bytes as six (`\u0000`).
 const MAX_LINE_BYTES: usize = 256 << 20;
 /// The limit for each JSON member except the body. It is enough for the largest request head that
 /// ingest accepts, even when fully escaped.
 const MAX_MEMBER_BYTES: usize = 1 << 20;
-/// More headers than ingest accepts. A limit is needed because the time to build a request grows
-/// more than linearly with their number.
+/// The maximum number of headers, which is more than ingest accepts. A limit is needed because the
+/// time to build a request grows more than linearly with their number.
 const MAX_HEADERS: usize = 256;
 /// How much of the parser's error is shown, because it can quote a whole value.
 const MAX_ERROR_CHARS: usize = 120;

@@ -65,7 +65,7 @@ pub struct Args {
 }
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
-    match source(&args) {
+    match source_name(&args) {
         Some(source) => explain_rejected(global, &args, source).await,
         None if args.secret_file.is_some() => Err(CommandError::usage(
             "--secret-file is for a source; for a file, use --secret @FILE",
@@ -96,7 +96,7 @@ async fn explain_rejected(global: &Global, args: &Args, source: &str) -> Result<
 
 /// Returns the source's name, or `None` if the argument is a file. Names of sources contain neither
 /// dots nor slashes. With options that only apply to files, every name means a file.
-fn source(args: &Args) -> Option<&str> {
+fn source_name(args: &Args) -> Option<&str> {
     let text = args.file.to_str()?;
     if args.id.is_some() {
         return Some(text);
@@ -115,7 +115,7 @@ fn source(args: &Args) -> Option<&str> {
 }
 
 fn explain_file(global: &Global, args: &Args) -> Result<()> {
-    let mut recorded = read(args)?;
+    let mut recorded = read_recorded_request(args)?;
     if let Some(verifier) = &args.verifier {
         recorded.config = Some(value::verifier(verifier)?);
     }
@@ -131,7 +131,7 @@ fn explain_file(global: &Global, args: &Args) -> Result<()> {
         settings.secrets = args
             .secrets
             .iter()
-            .map(|text| secret(text))
+            .map(|text| read_secret(text))
             .collect::<Result<_>>()?;
     }
 
@@ -166,7 +166,7 @@ fn diagnose(
     }))
 }
 
-fn read(args: &Args) -> Result<RecordedRequest> {
+fn read_recorded_request(args: &Args) -> Result<RecordedRequest> {
     let name = args.file.display();
     let mut text = Vec::new();
     let result = if args.file.as_os_str() == "-" {
@@ -182,7 +182,7 @@ fn read(args: &Args) -> Result<RecordedRequest> {
 }
 
 /// Reads `--secret`: `@FILE`, `env:NAME` or the secret itself.
-fn secret(text: &str) -> Result<Secret> {
+fn read_secret(text: &str) -> Result<Secret> {
     if let Some(path) = text.strip_prefix('@') {
         let secret = secret_file::read(path).map_err(|error| {
             CommandError::usage(format!("the secret's file {path} cannot be read: {error}"))

@@ -13,7 +13,8 @@ hooks_core::statements! {
          limit $limit";
 }
 
-/// How many days one page of a list reads at most. The next page continues with older days.
+/// The maximum number of days that one page of a list reads. The next page continues with older
+/// days.
 pub const MAX_DAYS: i64 = 30;
 
 /// Lists the days from `from` to `to` on which any of the sources has events, newest first.

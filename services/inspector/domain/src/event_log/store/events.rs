@@ -240,7 +240,7 @@ pub struct SearchHit {
     pub row: EventRow,
     /// The headers in their stored encoding.
     pub headers: Vec<u8>,
-    /// The body, or nothing if it was not read.
+    /// The body, which is empty if it was not read.
     #[from_row(from = "Vec<u8>")]
     pub body: Bytes,
     /// How many events the statement would have returned without the limit on body bytes.
@@ -388,8 +388,9 @@ pub async fn duplicates(
     Ok(duplicates::for_event(db, source, sequence).await?)
 }
 
-/// Counts the deliveries of each event, in a map by source and sequence. Events without deliveries
-/// are left out. If `subscription_id` is given, only that subscription's deliveries count.
+/// Counts the deliveries of each event, and returns a map keyed by source and sequence. Events
+/// without deliveries are left out. If `subscription_id` is given, only that subscription's
+/// deliveries count.
 ///
 /// # Errors
 /// If a statement fails.

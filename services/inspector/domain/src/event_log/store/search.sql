@@ -2,7 +2,7 @@
 --
 -- If $with_bodies is true, it also reads their bodies, and stops when these reach $max_bytes.
 -- `found` is the number of events before that cut. Only the events that are returned are read
--- completely. `limit 1` makes PostgreSQL look up each event by its key.
+-- completely. `limit 1` makes PostgreSQL look up each event by its primary key.
 select event.*, hit.found
 from (
     select *, count(*) over () as found,

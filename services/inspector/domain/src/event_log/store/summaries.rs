@@ -35,7 +35,7 @@ pub struct SummaryInput {
     pub method: String,
     /// The headers in their stored encoding.
     pub headers: Vec<u8>,
-    /// The body, or nothing if it was not read.
+    /// The body, which is empty if it was not read.
     #[from_row(from = "Vec<u8>")]
     pub body: Bytes,
 }

@@ -1,6 +1,6 @@
 -- The types of the requested events of one day. Adds the headers and the body where they are
 -- requested, unless the body is too large. `limit 1` makes PostgreSQL look up each event by its
--- key.
+-- primary key.
 select event.*
 from unnest($sources::text[], $sequences::bigint[], $with_body::bool[])
     as requested (source, sequence, with_body)

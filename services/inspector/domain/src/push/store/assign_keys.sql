@@ -1,5 +1,5 @@
--- Assigns keys to the open deliveries of a subscription that had no keys so far. Requires the lock
--- on its cursor row. Locks deliveries in id order, as the workers' recorders do, to avoid
+-- Assigns ordering keys to the open deliveries of a subscription that had none so far. Requires the
+-- lock on its cursor row. Locks deliveries in id order, as the workers' recorders do, to avoid
 -- deadlocks.
 with
 locked as materialized (

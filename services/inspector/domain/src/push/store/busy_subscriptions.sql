@@ -14,7 +14,7 @@ select subscription.id, subscription.name, subscription.state, subscription.is_f
             ) earliest
             where not hooks_relay.waits_for_period(next_attempt_at, period_ends_at)
         ),
-        -- The keys behind which more deliveries may wait.
+        -- The ordering keys that may have more deliveries waiting behind their head.
         keys as (
             select key_hash from due
             union (

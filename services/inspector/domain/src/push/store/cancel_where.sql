@@ -10,8 +10,9 @@ where id = any(array(
             and ($retrying::bool is null
                 or $retrying = (hooks_relay.retry_budget_used(deliveries) > 0
                     and next_attempt_at is not null))
-        -- Newest first, so that an interrupted action doesn't unblock a key whose later deliveries
-        -- it was about to cancel. This order also matches the index `deliveries_pending`.
+        -- Newest first, so that an interrupted action doesn't unblock an ordering key whose later
+        -- deliveries it was about to cancel. This order also matches the index
+        -- `deliveries_pending`.
         order by received_at desc, sequence desc
         limit $limit))
     and state = 'pending'

@@ -121,15 +121,15 @@ pub struct DeliveryFilter<'a> {
     pub sources: Option<&'a [String]>,
     /// Only deliveries in this state.
     pub state: Option<StateFilter>,
-    /// In the list of a subscription: only the failures of this group.
+    /// Only the failures in this group. It applies only together with `subscription`.
     pub group: Option<&'a FailureGroup>,
     /// Only events received at or after this time.
     pub from: Option<OffsetDateTime>,
     /// Only events received before this time.
     pub until: Option<OffsetDateTime>,
-    /// In the list of a subscription: the sequence at which the previous page ended.
+    /// The sequence at which the previous page ended, if `subscription` is set.
     pub before_sequence: Option<i64>,
-    /// In other lists: the id at which the previous page ended.
+    /// The id at which the previous page ended, if `subscription` is not set.
     pub before_id: Option<&'a DeliveryId>,
     /// The maximum number of deliveries on the page.
     pub limit: i64,
@@ -309,7 +309,8 @@ pub struct FailureRow {
     pub state: DeliveryState,
     /// Why it has failed or waits for a retry, if it does.
     pub cause: Option<Cause>,
-    /// The key of the handler's error, if the cause is a status and the response was recorded.
+    /// The hash that groups similar error messages, if the cause is a status and the response was
+    /// recorded.
     pub error_key: Option<i64>,
 }
 
@@ -339,7 +340,8 @@ pub struct Failures {
     pub is_partial: bool,
 }
 
-/// Reads up to [`MAX_COUNTED`] failed deliveries of a subscription, and as many open ones.
+/// Reads up to [`MAX_COUNTED`] failed deliveries of a subscription, and up to the same number of
+/// open ones.
 ///
 /// # Errors
 /// If a statement fails.

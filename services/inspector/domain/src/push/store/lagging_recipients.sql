@@ -1,5 +1,5 @@
 -- The cursors of the subscriptions that are furthest behind the end of a replay. They become part
--- of the replay's paging cursor, so the limit keeps that short enough for a URL.
+-- of the replay's paging cursor, which the limit keeps short enough for a URL.
 select requested.id, cursor_row.cursor as sequence
 from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (

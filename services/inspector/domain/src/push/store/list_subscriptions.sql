@@ -1,6 +1,6 @@
--- Subscriptions as operators see them: all of them, those of a $source, or one by its $id. Deleted
--- subscriptions are found only by id. When all are listed, a subscription without pending or failed
--- deliveries needs no look-up of its own.
+-- Subscriptions as operators see them: all of them, the subscriptions of $source, or the one with
+-- $id. Deleted subscriptions are found only by id. When all are listed, a subscription without
+-- pending or failed deliveries needs no look-up of its own.
 with recursive
 -- The subscriptions that have failed deliveries, found with one index look-up each (a skip scan).
 with_failed (id) as (

@@ -1,5 +1,5 @@
--- Of these subscriptions' open deliveries that are due before $due_before, the $limit that are due
--- last. Retries are due later than new deliveries, so this finds them however large the backlog is.
+-- Returns the $limit open deliveries of these subscriptions that are due last before $due_before.
+-- Retries are due later than new deliveries, so this finds them however large the backlog is.
 select delivery.*
 from unnest($subscription_ids::text[]) as requested (id)
 cross join lateral (

@@ -1,6 +1,6 @@
 -- Reads a page of a subscription's deliveries, and returns the newest sequence of each requested
--- key, ignoring cancelled deliveries and erased events. All other deliveries are grouped into one
--- row with a null key, so the greatest sequence in the result is where the page ends.
+-- ordering key, ignoring cancelled deliveries and erased events. All other deliveries are grouped
+-- into one row with a null key, so the greatest sequence in the result is where the page ends.
 with subscription as materialized (
     -- With `debounce` but no ordering key, all events share one key. That includes deliveries from
     -- before `debounce` was set, which don't have that key stored.

@@ -56,8 +56,8 @@ hooks_core::statements! {
     pub(crate) PICK_WAITING = include_str!("pick_waiting.sql");
 
     /// Makes the pending deliveries among `$ids` due, in this order, each with a new retry cycle.
-    /// Also ends their `debounce` periods, even if a delivery must still wait behind its key's
-    /// head.
+    /// Also ends their `debounce` periods, even if a delivery must still wait behind the head of
+    /// its ordering key.
     pub(crate) RETRY_WAITING =
         "update hooks_relay.deliveries delivery
          set next_attempt_at = least(

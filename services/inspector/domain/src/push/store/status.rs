@@ -99,7 +99,7 @@ pub struct ListedSubscription {
     pub id: SubscriptionId,
     /// Name of its source.
     pub source: String,
-    /// Its settings, with the whole URL.
+    /// Its settings, in which the URL is not masked.
     #[from_row(from = "StoredSettings")]
     pub settings: SubscriptionSettings,
     /// Whether it has a filter but no stored delivery. The filter may match nothing, so the list
@@ -149,7 +149,8 @@ pub(crate) async fn keyed_delivery(
     Ok(db.find(query!(KEYED_DELIVERY { id })).await?)
 }
 
-/// Lists up to 20 keys whose deliveries wait behind a failing one, without the keys' values.
+/// Lists up to 20 ordering keys whose deliveries wait behind a failing one, without the keys'
+/// values.
 ///
 /// # Errors
 /// If a statement fails.

@@ -1,5 +1,6 @@
 -- One page of subscriptions: first those in $first_ids, in that order, then the others by name.
--- $first_ids changes as subscriptions' problems come and go, so this pages by offset, not by key.
+-- $first_ids changes as subscriptions' problems come and go, so this pages by offset instead of by
+-- a cursor.
 with page as (
     select subscription.id, subscription.name, preferred.position, count(*) over () as total
     from hooks_relay.subscriptions subscription

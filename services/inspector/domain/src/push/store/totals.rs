@@ -10,7 +10,7 @@ hooks_core::statements! {
     READ = include_str!("totals.sql");
 }
 
-/// Stands for all sources or all subscriptions in the key of a total.
+/// The value in `attempt_totals` that stands for all sources or all subscriptions.
 const ALL: &str = "";
 
 /// Whose attempts to read.

@@ -54,7 +54,8 @@ pub struct UndeliveredRow {
     pub received_at: OffsetDateTime,
     /// State of the delivery.
     pub state: DeliveryState,
-    /// When it is due, or when its lease ends. None while it waits behind the head of its key.
+    /// When it is due, or when its lease ends. None while it waits behind the head of its ordering
+    /// key.
     pub due_at: Option<OffsetDateTime>,
     /// Its attempts and unsent failures since it was created, or last retried by an operator.
     pub retry_budget_used: i32,

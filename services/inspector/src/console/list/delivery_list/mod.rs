@@ -28,7 +28,8 @@ use toolbar::Toolbar;
 pub(super) struct DeliveryList {
     pub page: ListPage,
     entries: UndeliveredEntries,
-    /// The deliveries of the entries. Events of a backlog have none yet.
+    /// The deliveries of the entries. An event that its subscription hasn't reached has no delivery
+    /// yet.
     deliveries: Vec<Delivery>,
 }
 
@@ -84,7 +85,7 @@ pub(super) fn render(
     }
 }
 
-/// Retries are part of the backlog too, so the tab Waiting says where to find them.
+/// Retries are part of the backlog too, so the tab Waiting says where retries are listed.
 fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Markup {
     let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
 

@@ -35,7 +35,8 @@ pub(in crate::console::list) async fn read_failures(
 
     if causes.chosen().is_some() {
         entries = causes.narrow(&newest.failed);
-        // Causes are only known for the newest failures, so a list for one cause ends with them.
+        // Causes are only known for the newest failures, so a list for one cause ends with those
+        // failures.
         next_part = None;
     }
 

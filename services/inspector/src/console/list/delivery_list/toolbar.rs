@@ -12,7 +12,7 @@ use maud::{Markup, html};
 
 /// What the toolbar shows while no row is ticked.
 pub struct Toolbar {
-    /// Such as "3 retrying, 2 given up".
+    /// The number of rows in words, such as "3 retrying, 2 given up".
     caption: Markup,
     /// The buttons that act on all rows.
     buttons: Markup,

@@ -1,5 +1,6 @@
-//! The page after creating a subscription. It shows the signing secret, which can't be shown again,
-//! so its test with a real event runs without leaving or reloading the page.
+//! The page after creating a subscription. It shows the signing secret, and offers a test with a
+//! real event. The secret can't be shown again, so the test runs without leaving or reloading the
+//! page.
 
 mod request;
 pub mod test_delivery;
@@ -29,8 +30,8 @@ use serde_json::json;
 use tokio::time::timeout;
 use verification::VerificationAdvice;
 
-/// How many events the test offers. `subscription.css` has one selector for each, so change both
-/// together.
+/// The maximum number of events that the test offers. `subscription.css` has one selector for each,
+/// so change both together.
 const MAX_PICKS: usize = 3;
 
 /// An event that can be delivered as a test.
@@ -225,7 +226,7 @@ fn no_test(context: &RequestContext, subscription: &Subscription, form: &Pairs) 
 }
 
 /// The command that sends a sample event, which is offered only in development. If event types are
-/// ticked in the form, the sample has one of them.
+/// ticked in the form, the sample has one of those types.
 fn sample_command(context: &RequestContext, name: &str, form: &Pairs) -> Option<String> {
     context.state.dev.as_ref()?;
     let source = context.state.source(name)?;

@@ -44,7 +44,7 @@ pub(crate) async fn build(
     Ok(Some(result))
 }
 
-/// Renders what [`build`] has returned.
+/// Renders the request that [`build`] has returned, or says why there is no request.
 pub fn card(
     context: &RequestContext,
     subscription: &Subscription,

@@ -30,7 +30,7 @@ pub const RESULT_ID: &str = "test-delivery-result";
 pub const RESPONSE_ID: &str = "test-delivery-response";
 pub const PART_IDS: &str = "test-delivery-result test-delivery-response";
 
-/// How often those elements are refreshed until the delivery is finished, in seconds.
+/// How often the result and the response are refreshed until the delivery is finished, in seconds.
 const REFRESH_SECONDS: u8 = 1;
 
 /// Replays the chosen event to the subscription, and leads to the result.

@@ -18,7 +18,8 @@ const GUIDE: &str = "/help/guides/write-a-receiver";
 
 pub struct VerificationAdvice<'a> {
     subscription: &'a Subscription,
-    /// Set if the handler can keep checking the provider's signature or token.
+    /// The advice to keep checking the provider's signature or token. None if the handler has to
+    /// use the relay's secret.
     kept: Option<ProviderCheck>,
     /// Caveats about signing and authentication that could make the handler reject requests.
     notes: Vec<String>,
@@ -104,8 +105,8 @@ impl<'a> VerificationAdvice<'a> {
     }
 }
 
-/// The advice for when the provider's signature reaches the handler. Only if `has_no_caveats` does
-/// it promise that there is nothing to change.
+/// The advice for when the provider's signature reaches the handler. With `has_no_caveats`, it also
+/// promises that there is nothing to change.
 fn kept_signature(
     context: &RequestContext,
     subscription: &Subscription,

@@ -1,5 +1,5 @@
 //! The folded sections of the subscription forms: headers, authorization, certificates and the
-//! script.
+//! transformation script.
 //!
 //! A form is rendered from [`Pairs`], which come from [`fields_from_settings`] or
 //! [`fields_without_secrets`]. As in the API, `***` stands for a stored secret.
@@ -189,8 +189,8 @@ pub fn titles(settings: &[EncryptedSetting]) -> String {
         .join(", ")
 }
 
-/// A note that asks the user to enter again the secrets that [`fields_without_secrets`] has
-/// removed.
+/// A note that asks the user to enter the secrets again, if [`fields_without_secrets`] has removed
+/// any.
 pub fn lost_secrets_note(form: &Pairs) -> Markup {
     html! { @if values::has_secrets(form) {
         p.note.wait {

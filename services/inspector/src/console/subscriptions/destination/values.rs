@@ -13,7 +13,7 @@ pub enum FieldKind {
     Text,
     Url,
     Secret,
-    /// PEM text. It is public, unless somebody pastes a file that also has the key.
+    /// PEM text. It is public, unless somebody pastes a file that also has the private key.
     Certificate,
     /// A list, separated by spaces.
     Words,

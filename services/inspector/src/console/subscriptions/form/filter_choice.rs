@@ -64,7 +64,7 @@ impl FilterChoice {
         }
     }
 
-    /// Whether both are the same, apart from the order of their types.
+    /// Whether the two filters are the same, apart from the order of their types.
     pub fn is_same(&self, other: &Self) -> bool {
         let as_set = |choice: &Self| choice.types.clone().map(BTreeSet::from_iter);
         self.conditions == other.conditions && as_set(self) == as_set(other)

@@ -165,8 +165,8 @@ impl<'a> FormInput<'a> {
         settings
     }
 
-    /// The value of the setting `ordering_key`. A key that the user has typed overrides the
-    /// preset's.
+    /// The value of the setting `ordering_key`. An ordering key that the user has typed overrides
+    /// the one that the preset suggests.
     fn ordering_key(&self) -> Value {
         let (uses_preset, text) = self.ordering();
         if !text.trim().is_empty() {

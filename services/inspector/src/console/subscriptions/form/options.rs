@@ -13,9 +13,10 @@ use hooks_push_api::Timeout;
 use hooks_push_api::settings::SubscriptionSettings;
 use maud::{Markup, html};
 
-/// Bytes of each response that "Record responses" stores, unless another number is set already.
+/// The number of bytes that "Record responses" stores of each response, unless another number is
+/// set already.
 const DEFAULT_RECORDED_BYTES: i32 = 1_024;
-/// The longest filter that the form accepts.
+/// The maximum length of a filter in the form.
 const MAX_FILTER_LENGTH: usize = 8192;
 
 /// The signing schemes that the form offers, each with its label.
@@ -68,7 +69,7 @@ impl<'a> AdvancedOptions<'a> {
     ) -> Self {
         let settings = entered.settings();
 
-        // A new setting fails to compile here, as a reminder to give it a field.
+        // Adding a setting makes this pattern fail to compile, as a reminder to give it a field.
         let SubscriptionSettings {
             name: _,
             url: _,

@@ -5,7 +5,7 @@ use super::input::FormInput;
 use crate::console::parts::preview_row::preview_row;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::push::api::subscriptions::not_renewable;
+use crate::push::api::subscriptions::not_renewable_note;
 use crate::push::filter::{DEFAULT_EVENTS, FilterDryRun, try_filter};
 use crate::push::ordering::{KeyDryRun, PREVIEW_TIME, try_keys};
 use crate::ui::fields::filter_text;
@@ -24,21 +24,24 @@ use time::{Duration, OffsetDateTime};
 
 /// With fewer events than this, the preview doesn't estimate how often they arrive.
 const MIN_EVENTS_FOR_RATE: i64 = 20;
-/// How many of the conditions that exclude events are named.
+/// The preview says how many events each condition of the filter excludes, for at most this many
+/// conditions.
 const MAX_EXCLUSIONS: usize = 3;
 
 pub struct FormPreview {
     settings: SubscriptionSettings,
-    /// None if the events could not be read in time.
+    /// The filter's results for the newest events. None if the events could not be read in time.
     pub dry_run: Option<FilterDryRun>,
     /// Why the filter is invalid. The dry run then runs without a filter, only to count event
     /// types.
     filter_error: Option<Error>,
+    /// The ordering key's results for the newest events.
     keys: KeyDryRun,
 }
 
 impl FormPreview {
-    /// Never fails, because the form must also work while its events can't be read.
+    /// Runs the dry runs. This never fails, because the form must also work while the source's
+    /// events can't be read.
     pub async fn read(context: &RequestContext, entered: &FormInput<'_>) -> Self {
         let settings = entered.settings();
         let compiled = entered
@@ -75,7 +78,7 @@ impl FormPreview {
 
     pub fn render(&self, context: &RequestContext, entered: &FormInput<'_>) -> Markup {
         let card = html! { div.card { @match (&self.filter_error, &self.dry_run) {
-            (Some(error), _) => div.empty { p { (sentence(&problem_of(error))) } },
+            (Some(error), _) => div.empty { p { (sentence(&message_without_field(error))) } },
             (None, None) => div.empty {
                 p { "The events can’t be read right now, but you can still save the form." }
             },
@@ -91,7 +94,7 @@ impl FormPreview {
             @if let Some(keys) = &self.keys.preview && keys.checked > 0 { p.quiet { (keys) } }
             @for warning in &self.keys.warnings { p.note.wait { (sentence(warning)) } }
             @if self.settings.signing.keeps_provider_signature()
-                && let Some(note) = not_renewable(context, entered.source)
+                && let Some(note) = not_renewable_note(context, entered.source)
             {
                 p.note { (sentence(&note)) }
             }
@@ -130,7 +133,7 @@ impl FormPreview {
                         b { (grouped(preview.matching)) }
                         @if preview.checked == 1 { " event" } @else { " of the newest " (newest) }
                         @if preview.matching == 1 { " matches" } @else { " match" }
-                        @if let Some(rate) = rate(dry_run) { ", " (rate) }
+                        @if let Some(rate) = rate_text(dry_run) { ", " (rate) }
                     }
                     svg.meter aria-hidden="true" {
                         rect width="100%" height="100%" {}
@@ -167,7 +170,7 @@ fn compile(setting: Option<&Value>) -> Result<Filter, Error> {
 }
 
 /// The message of an error without the name of its field.
-fn problem_of(error: &Error) -> String {
+fn message_without_field(error: &Error) -> String {
     let messages: Vec<String> = error
         .by_field()
         .into_iter()
@@ -184,8 +187,8 @@ fn exclusion(excluded: &ExcludedBy) -> Markup {
     }
 }
 
-/// How often a matching event has arrived, such as `about 5 per minute`.
-fn rate(dry_run: &FilterDryRun) -> Option<String> {
+/// Says how often a matching event has arrived, such as `about 5 per minute`.
+fn rate_text(dry_run: &FilterDryRun) -> Option<String> {
     let elapsed = OffsetDateTime::now_utc() - dry_run.oldest_at?;
     if dry_run.preview.checked < MIN_EVENTS_FOR_RATE || elapsed < Duration::MINUTE {
         return None;

@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// How many of the most frequent types get a checkbox.
+/// The maximum number of types that get a checkbox. The most frequent types are chosen.
 const MAX_OFFERED: usize = 60;
 /// The characters that end a family's prefix, as in `invoice.paid` and `orders/create`.
 const SEPARATORS: [char; 3] = ['.', '/', ':'];
@@ -72,7 +72,8 @@ pub fn field(choice: &FilterChoice, dry_run: Option<&FilterDryRun>, errors: &For
     Field::new("events", "Events").group(errors, choices)
 }
 
-/// Sorts the seen and the ticked types into families, the most frequent first.
+/// Sorts the types of the newest events, and any other ticked types, into families, the most
+/// frequent first.
 fn groups<'a>(choice: &'a FilterChoice, counts: &'a BTreeMap<String, i64>) -> Vec<TypeGroup<'a>> {
     let mut types: Vec<TypeCount<'a>> = counts
         .iter()

@@ -1,4 +1,4 @@
-//! Apple's App Store Server Notifications V2: a body with one signed token, which brings its own
+//! Apple's App Store Server Notifications V2: a body with one signed token, which contains its own
 //! certificates (ADR 60).
 
 use crate::jwt::JwtParts;
@@ -19,14 +19,15 @@ mod app;
 
 /// The member of the body that has the token.
 const TOKEN_MEMBER: &str = "signedPayload";
-/// The longest token. The limit is needed because a token is decoded before it is verified. Apple's
-/// tokens have about 20 KiB when they contain a transaction and a renewal.
+/// The maximum size of a token. The limit is needed because a token is decoded before it is
+/// verified. Apple's tokens have about 20 KiB when they contain a transaction and a renewal.
 const MAX_TOKEN_BYTES: usize = 256 * 1024;
-/// The longest header of a token, with its three certificates. Apple's have about 4 KiB.
+/// The maximum size of a token's header, with its three certificates. Apple's headers have about 4
+/// KiB.
 const MAX_HEADER_BYTES: usize = 32 * 1024;
 
-// Advice for rejections. Without it, `doctor` would suggest mistakes in the secret, which this
-// scheme does not have.
+// Advice for rejections. Without this advice, `doctor` would suggest mistakes in the secret, which
+// this scheme does not have.
 const NOT_VERSION_2: &str = "In App Store Connect, choose Version 2 for this URL. Version 1 has \
     no signature.";
 const NOT_FROM_APPLE: &str = "The App Store did not sign this token. It comes from another \
@@ -238,7 +239,7 @@ impl Check for AppStore {
         self.claim(view, "notificationType")
     }
 
-    fn content(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
+    fn content_digest(&self, view: &RequestView<'_>) -> Option<[u8; 32]> {
         Some(Sha256::digest(AppStoreToken::read(view).ok()?.signed_text()).into())
     }
 
