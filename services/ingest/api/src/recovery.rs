@@ -58,7 +58,7 @@ pub struct Recovery {
 /// The result of a run. All numbers count events.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct RecoveryReport {
-    /// The run only counted.
+    /// Whether the run only counted the missing events.
     pub dry_run: bool,
     /// Events that the provider has sent or tried to send.
     pub sent: usize,
@@ -68,20 +68,20 @@ pub struct RecoveryReport {
     pub missing: usize,
     /// Events that the provider was asked to deliver again.
     pub requested: usize,
-    /// Fetched from the API.
+    /// Events that were fetched from the provider's API and stored.
     pub fetched: usize,
     /// Missing events that Stripe's API returns in another version than the endpoint gets.
     #[serde(default)]
     pub other_version: usize,
-    /// Skipped, because it was rejected.
+    /// Events that were skipped, because ingest had rejected them.
     pub rejected: usize,
-    /// Skipped, because it is older than the source's retention.
+    /// Events that were skipped, because they are older than the source's retention.
     pub expired: usize,
-    /// Abandoned after three requests.
+    /// Events that are still missing after three requests.
     pub abandoned: usize,
     /// Why the run ended early.
     pub stopped: Option<String>,
-    /// The run reached a limit, and a later one continues without another request.
+    /// Whether the run reached a limit, so that a later run continues by itself.
     pub continues: bool,
 }
 

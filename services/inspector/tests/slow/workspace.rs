@@ -279,6 +279,23 @@ async fn histogram_counts_only_the_sources_of_its_reader() {
 }
 
 #[tokio::test]
+async fn histogram_has_a_bar_for_each_increase_of_the_samples() {
+    let (app, ada) = open(&["a"; 3]).await;
+    let samples = "insert into samples (series, subject, at, value)
+        select series, subject, date_trunc('minute', now()) - age::interval, value
+        from (values ('total', 'event_count'), ('event_count', 'alpha')) kind (series, subject),
+            (values ('50 minutes', 0), ('40 minutes', 1), ('20 minutes', 2)) sample (age, value)";
+    app.db.execute(samples, &[]).await;
+
+    for path in ["/events?last=1h", "/events?source=alpha&last=1h"] {
+        let html = app.get(As::Browser(&ada), path).await.text();
+        let (_, plot) = html.split_once("<svg class=\"plot\"").expect("a plot");
+        let (bars, _) = plot.split_once("</figure>").expect("its end");
+        assert_eq!(bars.matches("<a ").count(), 3, "{bars}");
+    }
+}
+
+#[tokio::test]
 async fn histogram_of_a_new_relay_has_the_events_before_its_first_sample() {
     let (app, ada) = open(&["a"; 3]).await;
 
