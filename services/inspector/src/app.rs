@@ -167,7 +167,7 @@ pub fn build(
 
     spawn_tasks(&mut runtime, &state, target, listen_target);
     let server =
-        serve(listener, &runtime, state.clone()).map_err(|error| runtime.cannot_serve(error))?;
+        serve(listener, &runtime, state.clone()).map_err(|error| runtime.listen_error(error))?;
     runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {

@@ -238,7 +238,7 @@ pub async fn build(
     runtime.tasks.extend([maintenance]);
 
     follow_sources(&mut runtime, &parts.sources, parts.wakers);
-    let server = serve_health(listener).map_err(|error| runtime.cannot_serve(error))?;
+    let server = serve_health(listener).map_err(|error| runtime.listen_error(error))?;
     runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {

@@ -29,7 +29,7 @@ use uuid::Uuid;
 /// listeners that reconnect at once.
 const UNAUTHENTICATED_BYTES: u64 = 128 << 20;
 /// The memory for downloads and exports. One client may take three quarters of it, and the rest
-/// still holds GitHub's largest body, which has 25 MiB.
+/// still holds GitHub's largest body, which is 25 MiB.
 const DOWNLOAD_BYTES: usize = 100 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
 const FIXED_CONNECTIONS: u32 = 2;
@@ -161,7 +161,7 @@ pub async fn build(
     );
 
     let server =
-        serve(listener, &runtime, service, &config).map_err(|error| runtime.cannot_serve(error))?;
+        serve(listener, &runtime, service, &config).map_err(|error| runtime.listen_error(error))?;
     runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {

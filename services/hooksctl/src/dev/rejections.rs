@@ -45,8 +45,8 @@ impl Rejections {
         true
     }
 
-    /// Returns the source and the text of each count that is due. Forgets the rejections that have
-    /// not recurred within [`COUNT_INTERVAL`].
+    /// Returns the summary lines that are due, each with its source. Forgets the rejections that
+    /// have not recurred within [`COUNT_INTERVAL`].
     pub fn take_counts(&mut self, now: Instant) -> Vec<(String, String)> {
         let is_due = |rejection: &Rejection| now >= rejection.printed_at + COUNT_INTERVAL;
 

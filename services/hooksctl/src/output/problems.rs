@@ -47,7 +47,7 @@ impl ProblemsBySubject {
         let problems = match list {
             Ok(problems) => problems,
             Err(error) => {
-                note(&format!("warning: {}", describe_missing_list(&error)));
+                note(&format!("warning: {}", describe_unreadable_list(&error)));
                 return Self { by_subject: None };
             }
         };
@@ -91,7 +91,7 @@ impl ProblemsBySubject {
 }
 
 /// Says in one line that the list of problems could not be read, and why.
-pub fn describe_missing_list(error: &anyhow::Error) -> String {
+pub fn describe_unreadable_list(error: &anyhow::Error) -> String {
     format!("cannot check for problems: {}", first_line(error))
 }
 

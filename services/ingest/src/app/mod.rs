@@ -222,7 +222,7 @@ pub async fn build(
 
     let probes = web::Data::new(ProxyProbes::default());
     let server = serve(listener, &runtime, probes.clone(), ingest)
-        .map_err(|error| runtime.cannot_serve(error))?;
+        .map_err(|error| runtime.listen_error(error))?;
     runtime.essential.spawn("HTTP server", server.ended());
 
     Ok(Running {

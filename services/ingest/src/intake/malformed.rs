@@ -40,7 +40,7 @@ impl Ingest {
 
         let cause = cause_of(error);
         let reason = cause.label();
-        let counts = &self.side_tasks.counts;
+        let counts = &self.side_tasks.rejection_counts;
         counts.add_rejected(&source.name, sender, cause.status(&source), reason);
         self.metrics.count(&source.name, reason, &self.budget);
         log::log!(target: target::REJECTED, REJECTED_LINES.level_for(&source.name),

@@ -63,7 +63,7 @@ impl Ingest {
         error: &IngestError,
         request_id: &str,
     ) -> HttpResponse {
-        let counts = &self.side_tasks.counts;
+        let counts = &self.side_tasks.rejection_counts;
         match self.sources.find(name) {
             Ok(source) => self.record_with_advice(request, &source, raw_head, error),
             Err(IngestError::InvalidSource(name)) => {

@@ -218,10 +218,10 @@ impl RejectionCounts {
                 rejection.add_to(&mut counts.suspects);
                 counts.has_unknown_sender = true;
             }
-            ApparentSender::TestingProvider if counts.undecided.len() < MAX_UNDECIDED => {
+            ApparentSender::ProviderTestingUrl if counts.undecided.len() < MAX_UNDECIDED => {
                 counts.undecided.push(rejection);
             }
-            ApparentSender::Provider | ApparentSender::TestingProvider => {
+            ApparentSender::Provider | ApparentSender::ProviderTestingUrl => {
                 counts.add_from_provider(rejection)
             }
         }

@@ -36,9 +36,9 @@ pub struct SideTasks {
     fetch: Arc<dyn Fetch>,
     vault: Vault,
     handshakes: HandshakeLog,
-    recorder: RejectionRecorder,
+    rejection_recorder: RejectionRecorder,
     pub duplicates: DuplicateRecorder,
-    pub counts: RejectionCounts,
+    pub rejection_counts: RejectionCounts,
 }
 
 impl SideTasks {
@@ -60,8 +60,8 @@ impl SideTasks {
             vault: vault.clone(),
             handshakes: HandshakeLog::start(pool.clone(), fetch),
             duplicates: DuplicateRecorder::start(pool.clone()),
-            counts: RejectionCounts::start(pool.clone(), stopping.clone()),
-            recorder: RejectionRecorder::start(
+            rejection_counts: RejectionCounts::start(pool.clone(), stopping.clone()),
+            rejection_recorder: RejectionRecorder::start(
                 pool,
                 sources.clone(),
                 dependencies.clock.clone(),
@@ -190,16 +190,20 @@ impl SideTasks {
             RejectionCause::Verification(rejection) => Some(rejection.reason),
             RejectionCause::Known { .. } => None,
         };
-        // Scanners try passwords with methods that no provider uses.
+        // A wrong HTTP method (405) suggests a scanner, and samples come from `hooksctl send`.
         let sender = if cause.status(source) == 405 || headers.contains_key(SAMPLE_HEADER) {
             ApparentSender::Stray
-        } else if source.signature_check.is_some() && reason == Some(Reason::BadSignature) {
-            ApparentSender::TestingProvider
+        } else if source.bad_signature_test.is_some() && reason == Some(Reason::BadSignature) {
+            ApparentSender::ProviderTestingUrl
         } else {
             source.provider_headers.sender(headers, reason)
         };
-        self.counts
-            .add_rejected(&source.name, sender, cause.status(source), cause.label());
+        self.rejection_counts.add_rejected(
+            &source.name,
+            sender,
+            cause.status(source),
+            cause.label(),
+        );
     }
 
     /// Queues a request for the list of rejected requests, and also records it as a handshake if it
@@ -212,7 +216,10 @@ impl SideTasks {
         body_bytes: usize,
         now: OffsetDateTime,
     ) {
-        if !self.recorder.try_admit(source, cause.label(), now) {
+        if !self
+            .rejection_recorder
+            .try_admit(source, cause.label(), now)
+        {
             return;
         }
 
@@ -229,7 +236,7 @@ impl SideTasks {
         }
 
         let RequestCopy { request, head } = copy_request();
-        self.recorder.enqueue(RejectedRequest {
+        self.rejection_recorder.enqueue(RejectedRequest {
             source: source.clone(),
             request,
             head,

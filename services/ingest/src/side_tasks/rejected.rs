@@ -37,7 +37,7 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(600);
 pub enum RejectionCause {
     /// Verification failed. The doctor looks for the reason.
     Verification(Rejection),
-    /// The reason is known. The request is stored without its body.
+    /// The reason needs no diagnosis by the doctor. The request is stored without its body.
     Known {
         label: &'static str,
         status: u16,
@@ -110,7 +110,7 @@ impl RejectedRequest {
                 });
 
                 let is_bad_signature = rejection.reason == hooks_verify::Reason::BadSignature;
-                if is_bad_signature && self.source.signature_check.is_some() {
+                if is_bad_signature && self.source.bad_signature_test.is_some() {
                     let note = "This provider sends wrong signatures on purpose when it checks a \
                         URL. If that check has succeeded, nothing is wrong.";
                     diagnosis.reasons.push(note.to_owned());

@@ -39,7 +39,7 @@ pub struct ReadySource {
     pub record_rejected: bool,
     pub provider_headers: ProviderHeaders,
     /// How the provider tests the URL with wrong signatures, if it does.
-    pub signature_check: Option<&'static SignatureCheck>,
+    pub bad_signature_test: Option<&'static SignatureCheck>,
     /// Whether the operator's own applications publish the events, instead of a provider.
     pub is_published: bool,
     /// The largest body that the source's settings or its preset allow, in bytes.
@@ -113,7 +113,7 @@ impl ReadySource {
             dedupe_window: source.dedupe_window,
             verification_slots: Arc::new(Semaphore::new(MAX_LARGE_VERIFICATIONS / 2)),
             provider_headers: ProviderHeaders::new(&source.verifier, source.is_published()),
-            signature_check: preset.and_then(|preset| preset.signature_check),
+            bad_signature_test: preset.and_then(|preset| preset.signature_check),
             definition: source.clone(),
             captured: captured.cloned(),
             compiled_at: Instant::now(),

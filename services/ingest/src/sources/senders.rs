@@ -24,7 +24,7 @@ pub enum ApparentSender {
     Provider,
     /// The request has a wrong signature, but this provider sends such requests on purpose to test
     /// a URL.
-    TestingProvider,
+    ProviderTestingUrl,
     /// The request lacks the headers that the provider sends, or is a test event from
     /// `hooksctl send`.
     Stray,

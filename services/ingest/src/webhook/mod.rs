@@ -134,7 +134,9 @@ impl Ingest {
         }
 
         if checked.is_verified_signature_check(source) {
-            self.side_tasks.counts.add_verified_check(&source.name);
+            self.side_tasks
+                .rejection_counts
+                .add_verified_check(&source.name);
         }
 
         match &checked.verdict {

@@ -57,7 +57,7 @@ impl CheckedRequest {
     /// Some providers, such as Xero, test a URL with one correctly signed request and several
     /// wrongly signed ones. Returns whether this is the correctly signed request of such a test.
     pub fn is_verified_signature_check(&self, source: &ReadySource) -> bool {
-        let is_check = match (source.signature_check, &self.verdict) {
+        let is_check = match (source.bad_signature_test, &self.verdict) {
             (Some(SignatureCheck::Handshake), Verdict::Challenge(challenge)) => challenge.is_signed,
             (Some(SignatureCheck::EventType(name)), Verdict::Ok(verified)) => {
                 verified.event_type.as_ref() == Some(name)

@@ -26,7 +26,7 @@ macro_rules! bind {
             methods: $columns.methods,
             targets: $columns.targets,
             headers: $columns.headers,
-            exact: $columns.exact,
+            exact: $columns.has_raw_headers,
             remote_addrs: $columns.remote_addrs,
             bodies: $columns.bodies,
             body_hashes: $columns.body_hashes,
@@ -51,7 +51,7 @@ pub struct BatchColumns<'a> {
     methods: Vec<&'a str>,
     targets: Vec<&'a [u8]>,
     headers: Vec<&'a [u8]>,
-    exact: Vec<bool>,
+    has_raw_headers: Vec<bool>,
     remote_addrs: Vec<Option<IpAddr>>,
     bodies: Vec<&'a [u8]>,
     body_hashes: Vec<&'a [u8]>,
@@ -82,7 +82,7 @@ impl<'a> BatchColumns<'a> {
         self.methods.push(&event.method);
         self.targets.push(&event.target);
         self.headers.push(&event.headers);
-        self.exact.push(event.has_raw_headers);
+        self.has_raw_headers.push(event.has_raw_headers);
         self.remote_addrs.push(event.remote_addr);
         self.bodies.push(&event.body);
         self.body_hashes.push(&event.body_sha256);

@@ -47,12 +47,17 @@ pub struct Heartbeat {
 impl Heartbeat {
     /// Sends a heartbeat in the background, unless the relay can't store webhooks or send alerts.
     ///
-    /// `broken_chats` is the result of [`broken_chats`].
-    pub fn beat(&self, url: &Secret, signs: &SignsOfLife, broken_chats: Option<&[SubscriptionId]>) {
+    /// `broken_subscriptions` is the result of [`broken_subscriptions`].
+    pub fn beat(
+        &self,
+        url: &Secret,
+        signs: &SignsOfLife,
+        broken_subscriptions: Option<&[SubscriptionId]>,
+    ) {
         if !signs.is_evaluation_stored {
             return;
         }
-        if let Err(failure) = check(signs, broken_chats) {
+        if let Err(failure) = check(signs, broken_subscriptions) {
             self.report(Err(failure));
             return;
         }
@@ -75,8 +80,8 @@ impl Heartbeat {
     }
 }
 
-/// The chats at which no alert would arrive. None if the chats could not be examined.
-pub fn broken_chats(survey: &Survey) -> Option<Vec<SubscriptionId>> {
+/// The alert subscriptions through which no alert would arrive. None if they could not be examined.
+pub fn broken_subscriptions(survey: &Survey) -> Option<Vec<SubscriptionId>> {
     if survey
         .unreadable_sources
         .iter()
@@ -101,7 +106,7 @@ pub fn broken_chats(survey: &Survey) -> Option<Vec<SubscriptionId>> {
 
 fn check(
     signs: &SignsOfLife,
-    broken_chats: Option<&[SubscriptionId]>,
+    broken_subscriptions: Option<&[SubscriptionId]>,
 ) -> Result<(), HeartbeatFailure> {
     if !signs.can_store {
         return Err(HeartbeatFailure::CannotStore);
@@ -110,8 +115,12 @@ fn check(
         return Err(HeartbeatFailure::NoWorker);
     }
 
-    let broken_chats = broken_chats.ok_or(HeartbeatFailure::NoChat)?;
-    if signs.chats.iter().all(|id| broken_chats.contains(id)) {
+    let broken_subscriptions = broken_subscriptions.ok_or(HeartbeatFailure::NoChat)?;
+    if signs
+        .chats
+        .iter()
+        .all(|id| broken_subscriptions.contains(id))
+    {
         return Err(HeartbeatFailure::NoChat);
     }
     Ok(())

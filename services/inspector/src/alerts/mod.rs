@@ -71,7 +71,7 @@ async fn evaluate(
     let sources = sources::read(state, db, is_admin, None).await?;
     let mut survey = Survey::read(state, db, &sources).await?;
     let counts = metrics::count(&survey.assessments);
-    let broken_chats = heartbeat::broken_chats(&survey);
+    let broken_subscriptions = heartbeat::broken_subscriptions(&survey);
     merge_common_causes(&mut survey.assessments);
 
     let mut incidents = store::incidents(db).await?;
@@ -94,7 +94,7 @@ async fn evaluate(
 
     if let Some(url) = &state.config.inspector.heartbeat_url {
         let signs = store::signs_of_life(db, permit).await?;
-        heartbeat.beat(url, &signs, broken_chats.as_deref());
+        heartbeat.beat(url, &signs, broken_subscriptions.as_deref());
     }
     Ok(())
 }

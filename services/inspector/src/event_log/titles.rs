@@ -18,7 +18,7 @@ use std::sync::Arc;
 use time::Date;
 
 /// The largest body that is read for a title, so that a page of 50 events parses about 6 MiB at
-/// most. For comparison, GitHub's event for a pull request has 30 KiB.
+/// most. For comparison, a GitHub pull request event is about 30 KiB.
 const MAX_BODY_BYTES: usize = 128 * 1024;
 
 /// An event in one line: what has happened, and to what.

@@ -97,7 +97,7 @@ impl UndeliveredEntries {
 }
 
 /// Selects one part of the failures: up to [`MAX_COUNTED`] given-up deliveries, and as many open
-/// ones. No index sorts failures by their events, so the tab Failures reads one part at a time and
+/// ones. No index sorts failures by their events, so the Failures tab reads one part at a time and
 /// sorts it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct FailuresPart {
@@ -107,7 +107,7 @@ pub struct FailuresPart {
     due_before: Option<i128>,
 }
 
-/// Where a page of the tab Failures begins.
+/// Where a page of the Failures tab begins.
 #[derive(Debug, Clone, Default)]
 pub struct FailedCursor {
     pub part: FailuresPart,
@@ -261,7 +261,7 @@ impl<'a> UndeliveredScope<'a> {
         wanted.map(|subscription| &subscription.id).collect()
     }
 
-    /// Whether the events of this source are listed. Unlike the tab All, these tabs include the
+    /// Whether the events of this source are listed. Unlike the All tab, these tabs include the
     /// relay's own events, because a failed alert matters.
     fn covers(self, source: &str) -> bool {
         let is_chosen = self

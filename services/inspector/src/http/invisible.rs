@@ -2,7 +2,7 @@
 //!
 //! A sender can put U+202E into any field, which makes `fdp.exe` read as `exe.pdf`. Nearly every
 //! page shows text from senders, so this module processes the finished HTML instead of relying on
-//! each page to remember it.
+//! each page to reveal them.
 
 use hooks_core::api::name::is_invisible;
 
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_is_marked_or_escaped_and_what_a_form_sends_stays() {
+    fn reveals_characters_in_text_but_not_in_form_values() {
         let marked =
             "<span class=\"invisible-character\" data-escape=\"\\u{202e}\">\u{202e}</span>";
 

@@ -84,7 +84,7 @@ impl Response {
         self
     }
 
-    /// The value of the first header with this name, in any case.
+    /// The value of the first header with this name, ignoring case.
     pub fn header(&self, name: &str) -> Option<&str> {
         let (_, value) = self
             .headers

@@ -85,7 +85,7 @@ impl SubscriptionRules<'_> {
 
     /// The problems of a subscription that should be sending, with each cause reported only once.
     fn sending_problems(&self) -> Vec<Draft> {
-        if self.only_waits_for_period() {
+        if self.only_waits_for_debounce() {
             return Vec::new();
         }
 
@@ -147,8 +147,8 @@ impl SubscriptionRules<'_> {
         age >= duration || age < -CLOCK_TOLERANCE
     }
 
-    fn only_waits_for_period(&self) -> bool {
-        self.facts.is_debounced && self.facts.lag.only_waits_for_period()
+    fn only_waits_for_debounce(&self) -> bool {
+        self.facts.is_debounced && self.facts.lag.only_waits_for_debounce()
     }
 
     /// The first sentence of a problem that holds up all events: the backlog, and the `reason` for
@@ -178,7 +178,7 @@ impl SubscriptionRules<'_> {
                     .advice("Resume it."),
             );
         }
-        if facts.failed == 0 && (facts.open == 0 || self.only_waits_for_period()) {
+        if facts.failed == 0 && (facts.open == 0 || self.only_waits_for_debounce()) {
             return None;
         }
 

@@ -27,7 +27,7 @@ pub struct Lag {
 impl Lag {
     /// Whether a subscription with `debounce` has waiting events, all of which are still within
     /// their debounce period.
-    pub fn only_waits_for_period(&self) -> bool {
+    pub fn only_waits_for_debounce(&self) -> bool {
         self.events > 0 && self.oldest_seconds.is_none()
     }
 

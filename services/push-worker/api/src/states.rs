@@ -10,7 +10,7 @@ text_enum! {
         Active = "active",
         /// Paused by an operator. Events wait.
         Paused = "paused",
-        /// Stopped by an operator, or by a worker with a reason. Events wait.
+        /// Stopped by an operator, or by a worker, which records why. Events wait.
         Disabled = "disabled",
         /// Kept only for the history of its deliveries.
         Deleted = "deleted",
@@ -30,7 +30,7 @@ text_enum! {
         Timeout = "timeout",
         /// There was no response. The error's kind says why.
         NetworkError = "network_error",
-        /// The policy does not allow the destination.
+        /// The destination is not allowed, for example because its address is private.
         NotAllowed = "not_allowed",
         /// The relay could not build the request, or had an internal error.
         Unsendable = "unsendable",
@@ -79,7 +79,7 @@ text_enum! {
         Schedule = "schedule",
         /// The receiver's `Retry-After` header.
         RetryAfter = "retry_after",
-        /// A replay, a manual retry, or the receiver's recovery.
+        /// A replay, a manual retry, or the receiver working again.
         Replay = "replay",
         /// A worker released its claim without sending a request.
         Released = "released",

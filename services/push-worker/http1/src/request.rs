@@ -40,7 +40,7 @@ impl Request {
             .retain(|(existing, _)| !can_be_mistaken_for(existing, name.as_bytes()));
     }
 
-    /// Whether there is a header of this name, in any case.
+    /// Whether there is a header of this name, ignoring case.
     pub fn has(&self, name: &str) -> bool {
         self.headers
             .iter()

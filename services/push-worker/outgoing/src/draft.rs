@@ -244,7 +244,9 @@ fn stored_headers(event: &OutgoingEvent<'_>, plan: &RequestPlan) -> Vec<Header> 
     let headers = if plan.forward_credentials {
         Cow::Borrowed(event.headers)
     } else {
-        event.locations.without_copies(event.target, event.headers)
+        event
+            .locations
+            .mask_credential_copies(event.target, event.headers)
     };
 
     forwarded_headers(&headers)

@@ -31,7 +31,7 @@ pub struct WorkerConfig {
 }
 
 impl WorkerConfig {
-    /// Builds the policy and the sender for a configuration.
+    /// Builds the destination policy and the sender for a configuration.
     ///
     /// # Errors
     /// If the proxy or the destinations are invalid, or if TLS cannot be set up.

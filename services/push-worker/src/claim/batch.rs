@@ -21,7 +21,7 @@ use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::ClaimCapacity;
 use crate::limits::window::Windows;
 use crate::store::{
-    self, ClaimPlan, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, Lease, LockOutcome,
+    self, ClaimPlan, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, LeaseTerms, LockOutcome,
     LockRequest, LockedSubscription, ReclaimOutcome, Replacements, StoredSubscription, TakeRequest,
 };
 use hooks_core::db::{self, Connection, Transaction};
@@ -47,7 +47,7 @@ const LOCK_RETRY_DELAY: Duration = Duration::from_millis(3);
 /// What a worker wants to claim.
 #[derive(Debug, Clone)]
 pub struct ClaimRequest {
-    pub lease: Lease,
+    pub lease: LeaseTerms,
     /// The sources whose subscriptions the claim looks at, in addition to `subscriptions`.
     pub sources: Vec<String>,
     pub subscriptions: Vec<SubscriptionId>,

@@ -9,7 +9,7 @@ use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate};
 use crate::claim::plan::Revisit;
 use crate::claim::start::AttemptStarter;
 use crate::limits::{Limits, bodies};
-use crate::store::{self, Lease, LockedSubscription};
+use crate::store::{self, LeaseTerms, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::{ReadyWork, WorkList};
 use hooks_core::db::{self, Connection, FailureKind, ReconnectingConnection, StoreError};
@@ -231,7 +231,7 @@ impl Claimer {
 
         let config = self.subscriptions.config();
         Some(ClaimRequest {
-            lease: Lease {
+            lease: LeaseTerms {
                 protocol: self.identity.protocol,
                 worker: self.identity.name.clone(),
                 length: config.push.limits.lease,

@@ -57,7 +57,7 @@ pub struct ScriptReservation {
 impl QueueState {
     /// Returns how many deliveries of a subscription may wait. The limit is one delivery until the
     /// duration of its script is known.
-    fn allowance(&self, subscription: &SubscriptionId) -> usize {
+    fn max_waiting(&self, subscription: &SubscriptionId) -> usize {
         let Some(duration) = self.durations.get(subscription) else {
             return 1;
         };
@@ -70,13 +70,13 @@ impl QueueState {
         self.waiting.get(subscription).copied().unwrap_or_default()
     }
 
-    /// Removes and returns the first deferred subscription that uses at most half of its allowance.
+    /// Removes and returns the first deferred subscription that uses at most half of its limit.
     /// Waking a subscription sooner would lead to many small claims.
     fn next_to_wake(&mut self) -> Option<SubscriptionId> {
         let index = self
             .deferred
             .iter()
-            .position(|id| self.waiting(id) <= self.allowance(id) / 2)?;
+            .position(|id| self.waiting(id) <= self.max_waiting(id) / 2)?;
         self.deferred.remove(index)
     }
 }
@@ -100,7 +100,7 @@ impl ScriptQueue {
     pub fn admit(&self, subscription: &SubscriptionId, demand: usize, promised: usize) -> usize {
         let mut state = self.state.lock();
         let room_in_allowance = state
-            .allowance(subscription)
+            .max_waiting(subscription)
             .saturating_sub(state.waiting(subscription));
         let room_in_queue = self.limit.saturating_sub(state.total + promised);
         let room = room_in_allowance.min(room_in_queue);

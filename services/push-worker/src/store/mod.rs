@@ -50,8 +50,8 @@ pub use subscriptions::{
     StoredSubscription, confirm_active, disable_unusable, report_quarantined, with_work,
 };
 pub use take::{
-    Ceilings, ClaimPlan, CommittedClaim, Lease, ReclaimOutcome, TakeRequest, put_newest_first,
-    reclaim, take,
+    Ceilings, ClaimPlan, LeaseTerms, ReclaimOutcome, TakeRequest, TakenDeliveries,
+    put_newest_first, reclaim, take,
 };
 pub use test_requests::{TestRequest, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};

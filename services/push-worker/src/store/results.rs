@@ -101,17 +101,20 @@ pub async fn record(
     batch: &[AttemptRecord],
     receipts: &mut Vec<Receipt>,
 ) -> Result<(), Error> {
-    let remaining = without_receipt(batch, receipts);
+    let remaining = records_without_receipt(batch, receipts);
     receipts.extend(record_owned(connection, protocol, worker, &remaining).await?);
 
-    let remaining = without_receipt(batch, receipts);
+    let remaining = records_without_receipt(batch, receipts);
     if !remaining.is_empty() {
         receipts.extend(record_late(connection, protocol, worker, &remaining).await?);
     }
     Ok(())
 }
 
-fn without_receipt<'a>(batch: &'a [AttemptRecord], receipts: &[Receipt]) -> Vec<&'a AttemptRecord> {
+fn records_without_receipt<'a>(
+    batch: &'a [AttemptRecord],
+    receipts: &[Receipt],
+) -> Vec<&'a AttemptRecord> {
     let stored_tokens: HashSet<Uuid> = receipts.iter().map(|receipt| receipt.token).collect();
     batch
         .iter()

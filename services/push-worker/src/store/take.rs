@@ -1,5 +1,5 @@
-//! The second round trip of a claim, which takes the deliveries that the plan allows, and commits.
-//! Begin with [`take`].
+//! The second round trip of the claim transaction. It claims the deliveries that the plan allows,
+//! and commits. Begin with [`take`].
 
 use super::claimed::ClaimedDelivery;
 use super::events::FetchedEvent;
@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 /// Who claims deliveries, and for how long.
 #[derive(Debug, Clone)]
-pub struct Lease {
+pub struct LeaseTerms {
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
     /// The name of the worker, which is shown to operators.
@@ -30,8 +30,8 @@ pub struct Lease {
     pub length: Duration,
 }
 
-/// The maximum numbers of deliveries that a claim may take from one subscription, as decided by
-/// `claim/plan/`.
+/// The maximum numbers of deliveries that one transaction may claim for a subscription, as decided
+/// by `claim/plan/`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Ceilings {
     /// The limit for all due deliveries together. `retries` and `first_attempts` limit each of the
@@ -39,12 +39,12 @@ pub struct Ceilings {
     pub due: usize,
     pub retries: usize,
     pub first_attempts: usize,
-    /// How many deliveries beyond `due` to read when looking for retries among the first attempts.
+    /// How many rows beyond `due` to search for retries, which share an index with first attempts.
     pub lookahead: usize,
     /// The limit for events that have no delivery yet.
     pub new_events: usize,
     /// Whether to claim the oldest open delivery of an ordered subscription, if it is due.
-    pub oldest: bool,
+    pub may_claim_oldest: bool,
 }
 
 /// A subscription with its ceilings, and with the values that the statements need to update its
@@ -54,7 +54,7 @@ pub struct ClaimPlan<'a> {
     pub subscription: &'a LockedSubscription,
     pub ceilings: Ceilings,
     /// How many more requests it takes to fill the window.
-    pub free_window: usize,
+    pub room_in_window: usize,
     /// How many requests the rate limit allows. None without a limit.
     pub rate_left: Option<f32>,
 }
@@ -62,14 +62,14 @@ pub struct ClaimPlan<'a> {
 impl ClaimPlan<'_> {
     fn takes_anything(&self) -> bool {
         let ceilings = &self.ceilings;
-        ceilings.due > 0 || ceilings.new_events > 0 || ceilings.oldest
+        ceilings.due > 0 || ceilings.new_events > 0 || ceilings.may_claim_oldest
     }
 }
 
 /// What to claim and to load for the locked subscriptions.
 #[derive(Debug)]
 pub struct TakeRequest<'a> {
-    pub lease: &'a Lease,
+    pub lease: &'a LeaseTerms,
     pub plans: &'a [ClaimPlan<'a>],
     /// The subscriptions whose settings the worker does not have, or has in an older version.
     pub to_load: &'a [&'a SubscriptionId],
@@ -79,7 +79,7 @@ pub struct TakeRequest<'a> {
 
 /// The deliveries that [`take`] has claimed, and what it has loaded for them.
 #[derive(Debug, Default)]
-pub struct CommittedClaim {
+pub struct TakenDeliveries {
     pub claims: Vec<ClaimedDelivery>,
     pub loaded_subscriptions: Vec<StoredSubscription>,
     /// The events of the claimed deliveries. Only one day is read for each subscription, so the
@@ -91,8 +91,8 @@ pub struct CommittedClaim {
 }
 
 /// Claims due deliveries and new events, commits, loads the events, and checks that the
-/// subscriptions are still active, all in one round trip. Adds every token that it uses to
-/// `used_tokens`.
+/// subscriptions are still active, all in one round trip. Adds every token to `used_tokens`, so
+/// that the claims can be identified if the result of the commit is unknown.
 ///
 /// # Errors
 /// If a statement fails. It is then unknown whether the claims were committed.
@@ -101,16 +101,16 @@ pub async fn take(
     transaction: Transaction<'_>,
     request: &TakeRequest<'_>,
     used_tokens: &mut Vec<Uuid>,
-) -> Result<CommittedClaim, Error> {
+) -> Result<TakenDeliveries, Error> {
     // Prepare every statement first. A statement that still had to be prepared would be sent late,
     // so the statements would run out of order.
     let all_plans = request.plans;
     let max_due = |plan: &ClaimPlan<'_>| plan.ceilings.due;
     let due_claim =
-        DeliveryClaim::prepare(connection, CLAIM_DUE, all_plans, max_due, used_tokens).await?;
-    let max_oldest = |plan: &ClaimPlan<'_>| usize::from(plan.ceilings.oldest);
+        ClaimStatement::prepare(connection, CLAIM_DUE, all_plans, max_due, used_tokens).await?;
+    let max_oldest = |plan: &ClaimPlan<'_>| usize::from(plan.ceilings.may_claim_oldest);
     let oldest_claim =
-        DeliveryClaim::prepare(connection, CLAIM_OLDEST, all_plans, max_oldest, used_tokens)
+        ClaimStatement::prepare(connection, CLAIM_OLDEST, all_plans, max_oldest, used_tokens)
             .await?;
     let mut fan_outs = Vec::new();
     for (day, plans) in by_day_of_next_event(all_plans) {
@@ -153,7 +153,7 @@ pub async fn take(
 
     let claims = read_rows(due.into_iter().chain(oldest).chain(new))?;
     commit?;
-    Ok(CommittedClaim {
+    Ok(TakenDeliveries {
         claims,
         loaded_subscriptions: read_rows(settings)?,
         events: read_rows(events)?,
@@ -163,13 +163,13 @@ pub async fn take(
 
 /// `claim_due.sql` or `claim_oldest.sql`, ready to be sent. Both claim deliveries that already
 /// exist.
-struct DeliveryClaim<'a> {
+struct ClaimStatement<'a> {
     /// The plans that take such deliveries. There is at least one.
     plans: Vec<&'a ClaimPlan<'a>>,
     tokens: Vec<Uuid>,
 }
 
-impl<'a> DeliveryClaim<'a> {
+impl<'a> ClaimStatement<'a> {
     /// Prepares `statement` for the plans whose `ceiling` is above 0. Returns None if there are
     /// none.
     async fn prepare(
@@ -204,7 +204,7 @@ impl<'a> DeliveryClaim<'a> {
                 retries: column(plans, |plan| plan.ceilings.retries as i32),
                 first_attempts: column(plans, |plan| plan.ceilings.first_attempts as i32),
                 lookaheads: column(plans, |plan| plan.ceilings.lookahead as i32),
-                free_windows: column(plans, |plan| plan.free_window as i32),
+                free_windows: column(plans, |plan| plan.room_in_window as i32),
                 rates_left: column(plans, |plan| plan.rate_left),
                 tokens: self.tokens,
             }))
@@ -265,10 +265,12 @@ impl<'a> FanOut<'a> {
     async fn claim(&self, connection: &Connection, request: &TakeRequest<'_>) -> QueryResult {
         let plans = &self.plans;
 
-        // `fan_out.sql` runs after `claim_due.sql`, and overwrites the remaining rate that it has
-        // stored. So subtract the due deliveries here, assuming that `claim_due.sql` has reached
-        // its ceiling. It takes fewer only if a delivery was locked or has just finished.
-        let free_windows = column(plans, |plan| (plan.free_window - plan.ceilings.due) as i32);
+        // `fan_out.sql` runs later, and overwrites the remaining rate that `claim_due.sql` stored.
+        // So subtract the due deliveries here, assuming that `claim_due.sql` has reached its
+        // ceiling. It takes fewer only if a delivery was locked or has just finished.
+        let free_windows = column(plans, |plan| {
+            (plan.room_in_window - plan.ceilings.due) as i32
+        });
         let rates_left = column(plans, |plan| {
             plan.rate_left.map(|left| left - plan.ceilings.due as f32)
         });
@@ -400,7 +402,7 @@ fn by_day_to_load<'a>(plans: &[ClaimPlan<'a>]) -> BTreeMap<Day, Vec<&'a LockedSu
 }
 
 /// Generates a random token for each row (invariant "new token per claim"). Also adds them to
-/// `used_tokens`, which identifies the claims of an interrupted commit.
+/// `used_tokens` (see [`take`]).
 fn new_tokens(used_tokens: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     // `Uuid::new_v4` would make a system call for each token.
     let tokens: Vec<Uuid> = (0..count)
@@ -460,7 +462,7 @@ pub enum ReclaimOutcome {
 /// `max_losses` in a row. `plans` must not be empty.
 pub async fn reclaim(
     connection: &Connection,
-    lease: &Lease,
+    lease: &LeaseTerms,
     plans: &[ClaimPlan<'_>],
     max_losses: i32,
     used_tokens: &mut Vec<Uuid>,

@@ -22,7 +22,7 @@ use hooks_push_worker::dependencies::Dependencies;
 use hooks_push_worker::limits::script_queue::ScriptQueue;
 use hooks_push_worker::limits::slots::ClaimCapacity;
 use hooks_push_worker::limits::window::Windows;
-use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery, Lease, Receipt};
+use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery, LeaseTerms, Receipt};
 use hooks_push_worker::work::result::AttemptResult;
 use hooks_push_worker::work::verdict::Verdict;
 use hooks_testkit::db::TestDb;
@@ -465,7 +465,7 @@ impl Delivery {
 /// The request of a worker that holds no deliveries.
 pub fn claim_request(budget: usize) -> ClaimRequest {
     ClaimRequest {
-        lease: Lease {
+        lease: LeaseTerms {
             protocol: PROTOCOL_VERSION,
             worker: "test".into(),
             length: LEASE,
@@ -570,7 +570,7 @@ pub fn result(claim: &ClaimedDelivery, outcome: Outcome, verdict: Verdict) -> At
     }
 }
 
-/// The policy blocked the destination, so no request was sent.
+/// The destination was not allowed, so no request was sent.
 pub fn blocked(claim: &ClaimedDelivery, verdict: Verdict) -> AttemptRecord {
     let error = "10.0.0.1 is a private address";
     AttemptRecord {

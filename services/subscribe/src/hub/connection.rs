@@ -1,6 +1,6 @@
 //! The connection on which the hub reads heads, new events and replays. It is *pinned*, which means
-//! that it stays outside the pool. The pool checks a connection before each use, and may be busy
-//! with backfill reads.
+//! that it stays outside the pool, because the pool checks a connection before each use and may be
+//! busy with backfill reads.
 
 use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect, describe};
 use hooks_core::timing::backoff::ReconnectBackoff;

@@ -413,7 +413,9 @@ fn masked_event(row: &Row) -> Result<StoredEvent, Error> {
     };
 
     let mut event = Event::try_from_row(row)?;
-    if let Cow::Owned(masked) = locations.without_proxy_secrets(&event.target, &event.headers) {
+    if let Cow::Owned(masked) =
+        locations.mask_copies_and_proxy_secrets(&event.target, &event.headers)
+    {
         event.headers = masked;
     }
     let unmasked_headers = match locations.without_reusable(&event.headers) {

@@ -15,7 +15,7 @@ pub const PROTOCOL_VERSION: i32 = 2;
 pub enum SchemaState {
     /// This build can use the schema.
     Fits,
-    /// The database has no schema of the relay.
+    /// The database has no `hooks_relay` schema.
     Missing,
     /// The schema is older than this build.
     TooOld {

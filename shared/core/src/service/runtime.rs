@@ -153,7 +153,7 @@ impl ServiceRuntime {
     }
 
     /// The error for a server that cannot start on the public port.
-    pub fn cannot_serve(&self, error: std::io::Error) -> StartError {
+    pub fn listen_error(&self, error: std::io::Error) -> StartError {
         StartError::from(format!("--listen {}: {error}", self.address))
     }
 

@@ -321,7 +321,7 @@ impl KeyStore {
 
     /// Records that a key has verified a request. If there are too many proved keys, evicts those
     /// that are due for a refresh. If that frees no room, the key stays unproved.
-    pub(crate) fn mark_proved(&self, key_request: &KeyRequest, now: OffsetDateTime) {
+    pub(crate) fn protect_from_eviction(&self, key_request: &KeyRequest, now: OffsetDateTime) {
         let KeyCache {
             proved, unproved, ..
         } = &mut *self.0.lock();

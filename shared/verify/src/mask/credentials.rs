@@ -116,7 +116,7 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
 
 /// The verifier's credential locations in events that are also in [`HANDSHAKE_LOCATIONS`], each
 /// with the prefix [`IN_EVENTS`].
-pub(super) fn event_markers(verifier: &Value) -> Vec<String> {
+pub(super) fn in_events_locations(verifier: &Value) -> Vec<String> {
     scheme_tree::tables(verifier)
         .iter()
         .flat_map(event_credentials)

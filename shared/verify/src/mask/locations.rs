@@ -6,7 +6,7 @@
 //! but is valid for other bodies too, so readers must not see it either (ADR 29).
 
 use super::credentials::{
-    WEAK_HEADER, credentials, event_markers, is_sensitive_field, is_sensitive_header,
+    WEAK_HEADER, credentials, in_events_locations, is_sensitive_field, is_sensitive_header,
     is_sensitive_parameter, scheme_headers, weak_locations,
 };
 use crate::Header;
@@ -52,8 +52,8 @@ pub(super) fn is_same_name(name: &[u8], listed_name: &str) -> bool {
 pub struct Locations {
     /// The locations whose value is itself a credential, such as `header:X-Gitlab-Token` or
     /// `query:key`. Includes weak signatures, such as `weak_header:X-Sig`, which are masked for
-    /// readers but still sent to receivers. `in_events:LOCATION` means that events have a
-    /// credential at a location that presets use only in handshakes.
+    /// readers but still sent to receivers. Some locations normally hold a credential only in
+    /// handshakes. `in_events:LOCATION` says that events have one there too.
     pub credentials: Vec<String>,
     /// The headers that a scheme reads or signs, in lower case.
     pub scheme_headers: Vec<String>,
@@ -65,14 +65,14 @@ pub struct CredentialFields(Vec<String>);
 
 impl CredentialFields {
     /// Whether the source's credential is in a field of this name, or the name suggests a
-    /// credential. The empty name stands for the body itself.
+    /// credential. The name is empty if the JSON pointer names no field.
     pub fn contains(&self, name: &str) -> bool {
         self.0.iter().any(|listed_name| listed_name == name) || is_sensitive_field(name)
     }
 
-    /// Whether a field's value must not be quoted outside its event, as in a finding. This covers
-    /// more names than [`Self::contains`]. Searches can use the shorter list, because a search can
-    /// only confirm a guessed value.
+    /// Whether a field's value must not be quoted outside its event, as in a finding. A quotation
+    /// reveals the value, whereas a search only confirms a guess, so searches use
+    /// [`Self::contains`], which covers fewer names.
     pub fn forbids_quoting(&self, name: &str) -> bool {
         const WORDS: [&str; 10] = [
             "accesskey",
@@ -119,7 +119,7 @@ impl Locations {
             credentials: [
                 credentials(verifier),
                 weak_locations(verifier),
-                event_markers(verifier),
+                in_events_locations(verifier),
             ]
             .concat(),
             scheme_headers: scheme_headers(verifier),
@@ -149,17 +149,17 @@ impl Locations {
     pub(super) fn has_location(&self, kind: &str, name: &[u8]) -> bool {
         self.credentials
             .iter()
-            .filter_map(|place| place.strip_prefix(kind))
+            .filter_map(|location| location.strip_prefix(kind))
             .any(|listed_name| is_same_name(name, listed_name))
     }
 
     /// Whether the source's own credential is in this header.
     pub fn is_credential_header(&self, name: &[u8]) -> bool {
-        self.has_header("header:", name)
+        self.has_header_location("header:", name)
     }
 
     /// Whether a location with the prefix `kind`, such as `header:`, names this header.
-    pub(super) fn has_header(&self, kind: &str, name: &[u8]) -> bool {
+    pub(super) fn has_header_location(&self, kind: &str, name: &[u8]) -> bool {
         if self.has_location(kind, name) {
             return true;
         }
@@ -177,10 +177,10 @@ impl Locations {
     /// The names of the headers that hold the source's own credential or a weak signature with a
     /// `weak_header:` location, in lower case.
     pub fn credential_headers(&self) -> Vec<String> {
-        let names = self.credentials.iter().filter_map(|place| {
-            place
+        let names = self.credentials.iter().filter_map(|location| {
+            location
                 .strip_prefix("header:")
-                .or(place.strip_prefix(WEAK_HEADER))
+                .or(location.strip_prefix(WEAK_HEADER))
         });
         names.map(str::to_ascii_lowercase).collect()
     }
@@ -219,8 +219,8 @@ impl Locations {
 
     /// As [`Self::masked_target`], but keeps weak signatures, which receivers check.
     ///
-    /// Masks copies only of the source's own credential. Any other parameter called `key` may be an
-    /// id that also appears in the path, where the receiver needs it for routing.
+    /// Masks copies only of the source's own credential. A parameter with a suspicious name, such
+    /// as `key`, may be an id that the receiver also needs in the path for routing.
     pub fn target_for_receivers(&self, target: &[u8]) -> String {
         masked_target(&String::from_utf8_lossy(target), |name| {
             if self.has_location("query:", name.as_bytes()) {
@@ -246,7 +246,7 @@ impl Locations {
     /// name suggests a credential, and copies of credentials in other headers. `target` is the path
     /// and query as received.
     pub fn masked_headers(&self, target: &[u8], headers: &[Header]) -> Vec<Header> {
-        let headers = self.without_proxy_secrets(target, headers);
+        let headers = self.mask_copies_and_proxy_secrets(target, headers);
         replace_values(&headers, |name, value| self.masked_value(name, value)).into_owned()
     }
 
@@ -293,25 +293,35 @@ impl Locations {
     ///
     /// In a header that the scheme uses, masks only the source's own credential from the query,
     /// because any change to such a header breaks the signature.
-    pub fn without_copies<'h>(&self, target: &[u8], headers: &'h [Header]) -> Cow<'h, [Header]> {
+    pub fn mask_credential_copies<'h>(
+        &self,
+        target: &[u8],
+        headers: &'h [Header],
+    ) -> Cow<'h, [Header]> {
         let CredentialValues {
-            own_in_query,
-            others,
+            source_query_credentials,
+            header_and_suspected_credentials,
             any_in_query,
         } = self.credential_values(target, headers);
 
         replace_values(headers, |name, value| {
             let may_repeat_url = any_in_query || is_proxy_header(name);
-            let may_have_copy = may_repeat_url || !others.is_empty();
+            let may_have_copy = may_repeat_url || !header_and_suspected_credentials.is_empty();
             if self.is_credential_header(name) || !may_have_copy {
                 return None;
             }
 
             if self.is_used_by_scheme(name, headers) {
-                return Some(mask_literals(value, own_in_query.iter().map(Vec::as_slice)));
+                return Some(mask_literals(
+                    value,
+                    source_query_credentials.iter().map(Vec::as_slice),
+                ));
             }
 
-            let secrets = own_in_query.iter().chain(&others).map(Vec::as_slice);
+            let secrets = source_query_credentials
+                .iter()
+                .chain(&header_and_suspected_credentials)
+                .map(Vec::as_slice);
 
             // In a URL, also mask parameters by name, because a proxy may have rewritten the URL,
             // and a short credential cannot be found by its value.
@@ -329,8 +339,8 @@ impl Locations {
             .nth(1)
             .unwrap_or_default();
 
-        let mut own_in_query = Vec::new();
-        let mut others = Vec::new();
+        let mut source_query_credentials = Vec::new();
+        let mut header_and_suspected_credentials = Vec::new();
         for pair in query.split(|byte| *byte == b'&') {
             let Some(at) = pair.iter().position(|byte| *byte == b'=') else {
                 continue;
@@ -339,24 +349,25 @@ impl Locations {
             let name = form::decode(&pair[..at]);
             let values = || [pair[at + 1..].to_vec(), form::decode(&pair[at + 1..])];
             if self.has_location("query:", &name) {
-                own_in_query.extend(values());
+                source_query_credentials.extend(values());
             } else if is_sensitive_parameter(&String::from_utf8_lossy(&name)) {
-                others.extend(values());
+                header_and_suspected_credentials.extend(values());
             }
         }
-        let any_in_query = !own_in_query.is_empty() || !others.is_empty();
+        let any_in_query =
+            !source_query_credentials.is_empty() || !header_and_suspected_credentials.is_empty();
 
         for (name, value) in headers {
             if self.is_credential_header(name) {
-                others.push(without_http_scheme(value).to_vec());
-                others.push(last_word(value).to_vec());
-                others.extend(basic_password(value));
+                header_and_suspected_credentials.push(without_http_scheme(value).to_vec());
+                header_and_suspected_credentials.push(last_word(value).to_vec());
+                header_and_suspected_credentials.extend(basic_password(value));
             }
         }
 
         CredentialValues {
-            own_in_query,
-            others,
+            source_query_credentials,
+            header_and_suspected_credentials,
             any_in_query,
         }
     }
@@ -366,9 +377,9 @@ impl Locations {
         self.is_added_by_proxy(name, headers) && is_sensitive_header(&String::from_utf8_lossy(name))
     }
 
-    /// As [`Self::without_copies`], but also masks copies of weak signatures, and the secrets with
-    /// which a proxy authenticates itself.
-    pub fn without_proxy_secrets<'h>(
+    /// As [`Self::mask_credential_copies`], but also masks copies of weak signatures, and the
+    /// secrets with which a proxy authenticates itself.
+    pub fn mask_copies_and_proxy_secrets<'h>(
         &self,
         target: &[u8],
         headers: &'h [Header],
@@ -379,8 +390,8 @@ impl Locations {
             .map(|(_, value)| last_word(value))
             .collect();
 
-        let masked = self.without_copies(target, headers);
-        let masked = self.without_signature_copies(target, masked);
+        let masked = self.mask_credential_copies(target, headers);
+        let masked = self.mask_signature_copies(target, masked);
         if secrets.is_empty() {
             return masked;
         }
@@ -404,9 +415,9 @@ impl Locations {
 /// and decoded.
 struct CredentialValues {
     /// The source's own credentials in the query.
-    own_in_query: Vec<Vec<u8>>,
+    source_query_credentials: Vec<Vec<u8>>,
     /// The source's credentials in headers, and parameters whose name suggests a credential.
-    others: Vec<Vec<u8>>,
+    header_and_suspected_credentials: Vec<Vec<u8>>,
     /// Whether any value of either list is from the query.
     any_in_query: bool,
 }
@@ -494,7 +505,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_that_the_scheme_uses_are_not_the_proxys() {
+    fn headers_used_by_the_scheme_do_not_count_as_proxy_headers() {
         let request = headers(&[("X-Contentful-Signed-Headers", "content-type, cf-region")]);
         let cases = [
             (json!("github"), "CF-Connecting-IP", true),
@@ -541,7 +552,8 @@ mod tests {
             ("X-Forwarded-For", "192.0.2.1"),
         ]);
 
-        let masked = locations.without_proxy_secrets(b"/ingest/a?x=1&auth=long%2Bkey-1", &request);
+        let masked =
+            locations.mask_copies_and_proxy_secrets(b"/ingest/a?x=1&auth=long%2Bkey-1", &request);
 
         let values: Vec<_> = masked
             .iter()
@@ -591,8 +603,8 @@ mod tests {
         let mut request = headers(&[("X-Link", "https://example.com/?page=2")]);
         request.push((b"X-Forwarded-Name".to_vec(), b"caf\xe9?".to_vec()));
 
-        let masked =
-            Locations::default().without_proxy_secrets(b"/ingest/a?key=long-key-1", &request);
+        let masked = Locations::default()
+            .mask_copies_and_proxy_secrets(b"/ingest/a?key=long-key-1", &request);
 
         assert_eq!(*masked, request);
     }
@@ -609,7 +621,7 @@ mod tests {
             ("p@ss+word", "a%40b", "a%40b"),
         ] {
             let request = headers(&[("X-Pass", credential), ("X-Copy", copy)]);
-            let masked = locations.without_copies(b"/a", &request);
+            let masked = locations.mask_credential_copies(b"/a", &request);
 
             assert_eq!(masked[1].1, expected.as_bytes(), "{copy}");
         }

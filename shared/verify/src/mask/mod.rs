@@ -100,7 +100,7 @@ fn mask_headers_and_query(
     selectors: &[Selector],
 ) {
     request.headers = locations
-        .without_proxy_secrets(request.target.as_bytes(), &request.headers)
+        .mask_copies_and_proxy_secrets(request.target.as_bytes(), &request.headers)
         .into_owned();
 
     for (name, value) in &mut request.headers {

@@ -14,7 +14,7 @@ impl Locations {
         target: &[u8],
         headers: &[Header],
     ) -> impl Fn(&[u8]) -> bool + Sync {
-        let masked = self.without_proxy_secrets(target, headers);
+        let masked = self.mask_copies_and_proxy_secrets(target, headers);
 
         // Look for the mask itself rather than for a changed value, because the copies in a stream
         // message are already masked.

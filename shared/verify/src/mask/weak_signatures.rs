@@ -24,7 +24,7 @@ impl Locations {
         KNOWN_HEADERS
             .iter()
             .any(|listed_name| is_same_name(name, listed_name))
-            || self.has_header(WEAK_HEADER, name)
+            || self.has_header_location(WEAK_HEADER, name)
     }
 
     /// Whether this query parameter holds a weak signature.
@@ -41,7 +41,7 @@ impl Locations {
     }
 
     /// Masks the copies of weak signatures in other headers.
-    pub(super) fn without_signature_copies<'h>(
+    pub(super) fn mask_signature_copies<'h>(
         &self,
         target: &[u8],
         headers: Cow<'h, [Header]>,
@@ -130,7 +130,10 @@ mod tests {
         );
 
         let copy = [(b"X-Copy".to_vec(), b"0123456789".to_vec())];
-        assert_eq!(locations.without_proxy_secrets(target, &copy)[0].1, b"***");
+        assert_eq!(
+            locations.mask_copies_and_proxy_secrets(target, &copy)[0].1,
+            b"***"
+        );
     }
 
     #[test]
@@ -139,7 +142,7 @@ mod tests {
         let locations = Locations::from_verifier(&verifier);
         let copy = [(b"X-Copy".to_vec(), b"01234/56789".to_vec())];
 
-        let masked = locations.without_proxy_secrets(b"/a?s%69g=01234%2F56789", &copy);
+        let masked = locations.mask_copies_and_proxy_secrets(b"/a?s%69g=01234%2F56789", &copy);
 
         assert_eq!(masked[0].1, b"***");
     }

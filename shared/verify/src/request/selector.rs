@@ -160,7 +160,7 @@ impl Selector {
         }
     }
 
-    /// Whether the selector is the single header with this name, in any case.
+    /// Whether the selector is the single header with this name, ignoring case.
     pub(crate) fn is_header_named(&self, name: &str) -> bool {
         self.header()
             .is_some_and(|header| header.eq_ignore_ascii_case(name))

@@ -12,7 +12,7 @@ use time::{Duration, OffsetDateTime};
 use zeroize::Zeroizing;
 
 const HEADER: &str = "Authorization";
-/// The text before the credentials. It may be in any case (RFC 9110 section 11.1).
+/// The text before the credentials. It is case-insensitive (RFC 9110 section 11.1).
 const PREFIX: &[u8] = b"basic ";
 
 #[derive(Debug)]

@@ -205,7 +205,7 @@ impl CompileContext<'_> {
 
     /// Whether the scheme has no secret, but may get one later. If so, also records that the
     /// verifier still needs a secret.
-    pub(crate) fn postpone_secret(&self) -> bool {
+    pub(crate) fn accepts_missing_secret(&self) -> bool {
         let may_wait = self.secrets.is_empty() && self.settings.secret_is_optional;
         if may_wait {
             self.fields.report.needs_secret.set(true);
@@ -214,7 +214,7 @@ impl CompileContext<'_> {
     }
 
     fn require_secret(&self) {
-        if self.secrets.is_empty() && !self.awaits_secret && !self.postpone_secret() {
+        if self.secrets.is_empty() && !self.awaits_secret && !self.accepts_missing_secret() {
             self.fields
                 .report
                 .error("secrets", "this scheme needs at least one secret");

@@ -689,7 +689,7 @@ impl Check for Jws {
         if let Some(key_request) = self.plaid_key_request(&token)
             && let Some(store) = self.key_store()
         {
-            store.mark_proved(&key_request, now);
+            store.protect_from_eviction(&key_request, now);
         }
 
         self.check_lifetime(&token, now)?;

@@ -35,7 +35,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     }))
 }
 
-/// The token after a prefix such as `Bearer `, in any case. `None` if the value lacks the prefix.
+/// The token after a prefix such as `Bearer `, ignoring case. `None` if the value lacks the prefix.
 pub(super) fn after_prefix<'v>(prefix: &str, value: &'v [u8]) -> Option<&'v [u8]> {
     let (start, token) = value.split_at_checked(prefix.len())?;
     if !start.eq_ignore_ascii_case(prefix.as_bytes()) {

@@ -33,10 +33,10 @@ const COLUMNS: [Column; 5] = [
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Only of this subscription
+    /// Only deliveries of this subscription
     #[arg(long, short = 's', value_name = "NAME")]
     subscription: Option<String>,
-    /// Only of this source
+    /// Only deliveries from this source
     #[arg(long, value_name = "SOURCE")]
     source: Option<String>,
     /// Only in this state, such as retrying
@@ -48,13 +48,13 @@ pub struct Args {
     /// Only failures with this error
     ///
     /// `subscriptions show` prints the id of the most frequent error, and `status --json` has the
-    /// others. A status such as 500 or a kind such as timeout selects all of its errors.
+    /// others. You can also pass a status such as 500, or a kind such as timeout.
     #[arg(long, value_name = "ID", requires = "subscription")]
     error: Option<String>,
     /// Wait until a listed delivery has a result
     ///
-    /// A failed attempt counts, and so does the result of an older delivery, so name a new
-    /// subscription with --subscription to wait for its first event. There is no time limit.
+    /// Any result counts, even a failed attempt or that of an old delivery. To wait for a new
+    /// subscription's first event, select it with --subscription. There is no time limit.
     #[arg(long, conflicts_with = "until")]
     wait: bool,
     #[command(flatten)]

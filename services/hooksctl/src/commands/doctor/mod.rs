@@ -103,7 +103,7 @@ async fn examine(global: &Global, args: Args) -> Result<()> {
             stream::examine(&subscribe, source.as_deref(), &mut report).await?;
             match &list {
                 Ok(list) => report.add_all(list.results())?,
-                Err(error) => report.add(problems::missing_list(global, error))?,
+                Err(error) => report.add(problems::unreadable_list_result(global, error))?,
             }
 
             let is_unreachable = list.is_err_and(|error| error.is_exit(Exit::Unreachable));

@@ -5,7 +5,7 @@ use super::check_result::{CheckResult, CheckState};
 use super::services::HealthCheck;
 use crate::args::Global;
 use crate::error::{Exit, ExitExt as _};
-use crate::output::problems::{describe, describe_missing_list, next_command, plain};
+use crate::output::problems::{describe, describe_unreadable_list, next_command, plain};
 use crate::output::{hooksctl, printable};
 use anyhow::{Result, ensure};
 use hooks_core::config::SYSTEM_SOURCE;
@@ -52,13 +52,13 @@ impl ProblemList {
             None => results.push(CheckResult::good(NAME, "none").brief("none")),
         }
 
-        results.extend(missing_alerts(&self.subscriptions));
+        results.extend(advice_to_subscribe_to_alerts(&self.subscriptions));
         results
     }
 }
 
-/// Turns a problem into a check result, which fails the command if the problem needs attention, as
-/// in `status`. Problems of the relay itself come with advice, because they concern the
+/// Turns a problem into a check result. As in `status`, a problem that needs attention makes the
+/// command fail. Problems of the relay itself come with advice, because they concern the
 /// installation. Other problems are only summarised.
 fn to_check_result(problem: &Problem) -> CheckResult {
     let state = if problem.needs_attention() {
@@ -79,8 +79,8 @@ fn to_check_result(problem: &Problem) -> CheckResult {
 
 /// Reports that the list could not be read, so that this isn't mistaken for having no problems.
 /// Without a token it is only a warning, because the user is only checking the installation.
-pub fn missing_list(global: &Global, error: &anyhow::Error) -> CheckResult {
-    let detail = describe_missing_list(error);
+pub fn unreadable_list_result(global: &Global, error: &anyhow::Error) -> CheckResult {
+    let detail = describe_unreadable_list(error);
     if error.is_exit(Exit::Unreachable) {
         return CheckResult::unreachable(NAME, detail);
     }
@@ -95,7 +95,7 @@ pub fn missing_list(global: &Global, error: &anyhow::Error) -> CheckResult {
 }
 
 /// Suggests subscribing to alerts, if there are subscriptions but none gets them.
-fn missing_alerts(subscriptions: &[Subscription]) -> Option<CheckResult> {
+fn advice_to_subscribe_to_alerts(subscriptions: &[Subscription]) -> Option<CheckResult> {
     let has_alerts = subscriptions
         .iter()
         .any(|subscription| subscription.source == SYSTEM_SOURCE);

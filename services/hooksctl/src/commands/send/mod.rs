@@ -107,7 +107,7 @@ impl Args {
             return read_data("--data", data).map(Some);
         }
 
-        if let Some(provider) = preset.and_then(sample::missing_provider) {
+        if let Some(provider) = preset.and_then(sample::provider_without_sample) {
             note(&format!(
                 "note: there is no sample for {provider}, so this is a generic event. Send your \
                  own with --data @FILE"

@@ -106,7 +106,7 @@ pub fn exists(preset: &str) -> bool {
 }
 
 /// Returns the title of a preset's provider, if that provider has no sample.
-pub fn missing_provider(preset: &str) -> Option<&'static str> {
+pub fn provider_without_sample(preset: &str) -> Option<&'static str> {
     let preset = hooks_verify::preset(preset)?;
     if exists(preset.name) || SCHEMES.contains(&preset.name) {
         return None;

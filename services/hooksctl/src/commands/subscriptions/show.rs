@@ -48,7 +48,7 @@ const COLUMNS: [Column; 8] = [
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
-    /// Only of this source
+    /// Only subscriptions to this source
     #[arg(long, value_name = "SOURCE")]
     source: Option<String>,
 }

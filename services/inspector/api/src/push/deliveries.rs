@@ -245,7 +245,7 @@ text_enum! {
         Timeout = "timeout",
         /// There was no response.
         NetworkError = "network_error",
-        /// The policy does not allow the destination.
+        /// The destination is not allowed, for example because its address is private.
         NotAllowed = "not_allowed",
         /// The relay could not build the request.
         Unsendable = "unsendable",

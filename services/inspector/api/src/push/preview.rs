@@ -12,7 +12,7 @@ const MAX_EVENTS: i64 = 1_000;
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 pub struct FilterPreviewQuery {
-    /// The filter, as JSON or in the short form. Required.
+    /// The filter, as JSON or in the short form, such as `type=push`. Required.
     #[serde(rename = "where")]
     pub filter: Option<String>,
     /// How many of the newest events to check, 1 to 1,000. Default: 500.

@@ -31,7 +31,7 @@ impl OidcPolicy {
     }
 }
 
-/// The policy that this process has last written to the database.
+/// The single sign-on policy that this process has last written to the database.
 #[derive(Debug, Default)]
 pub struct StoredPolicy(Mutex<Option<OidcPolicy>>);
 

@@ -34,7 +34,7 @@ hooks_core::statements! {
     END_BY_CREATOR = "update hooks_relay.invites set expires_at = now()
          where created_by = $user and consumed_at is null and expires_at > now()";
 
-    /// Ends the unused links that connect the user `$user`.
+    /// Ends the unused invites (*connect links*) that would connect `$user` to single sign-on.
     END_CONNECT_LINKS = "update hooks_relay.invites set expires_at = now()
          where connects_user = $user and consumed_at is null and expires_at > now()";
 

@@ -184,7 +184,7 @@ pub(crate) async fn is_unverified(db: &Connection, user: Uuid) -> Result<bool, S
     Ok(db.row(query!(UNVERIFIED { user })).await?.is_some())
 }
 
-/// Stores the policy if it differs from the stored one.
+/// Stores the single sign-on policy if it differs from the stored one.
 ///
 /// It reads first, because an inspector must also start while the database accepts no writes.
 pub(crate) async fn set_policy(

@@ -13,7 +13,7 @@ hooks_core::statements! {
         "select id, email, name, role, scopes, created_at, deactivated_at from hooks_relay.users
          where id = $id";
 
-    /// The user with the email address `$email`, in any case, and their password hash.
+    /// The user with the email address `$email`, ignoring case, and their password hash.
     BY_EMAIL =
         "select id, email, name, role, scopes, created_at, deactivated_at, password_hash
          from hooks_relay.users where lower(email) = lower($email)";
@@ -102,7 +102,7 @@ pub struct UserCredentials {
     pub password_hash: String,
 }
 
-/// The user with this email address, in any case.
+/// The user with this email address, ignoring case.
 pub(crate) async fn by_email(
     db: &Connection,
     email: &str,

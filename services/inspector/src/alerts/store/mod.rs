@@ -1,5 +1,5 @@
-//! Stores incidents and the schedule of evaluations. No lock outlasts its statement, so a frozen
-//! replica blocks nobody.
+//! Stores incidents, and schedules the *evaluations* that compare them with the current problems.
+//! No lock outlasts its statement, so a frozen replica blocks nobody.
 
 use super::incidents::Incident;
 use super::messages::IncidentReport;
@@ -58,6 +58,7 @@ pub struct EvaluationPermit {
     version: i64,
     /// When the evaluation began, by the database's clock.
     pub started_at: OffsetDateTime,
+    /// When the last daily reminder of open incidents was raised.
     pub reminded_at: Option<OffsetDateTime>,
 }
 
@@ -72,7 +73,7 @@ pub(crate) async fn incidents(db: &Connection) -> Result<Vec<Incident>, StoreErr
     Ok(db.list(query!(CURRENT_INCIDENTS { kinds })).await?)
 }
 
-/// Stores an evaluation's result. Returns the type and the subject of each stored event.
+/// Stores an evaluation's result and its alerts. Returns one string per alert: type and subject.
 pub(crate) async fn record(
     db: &Connection,
     permit: &EvaluationPermit,
@@ -92,12 +93,12 @@ pub(crate) async fn record(
     Ok(rows.iter().map(|row| row.get("reported")).collect())
 }
 
-/// What the heartbeat depends on.
+/// The conditions for the heartbeat, which tells an outside service that alerts can still arrive.
 #[derive(Debug, FromRow)]
 pub struct SignsOfLife {
-    /// Whether this evaluation's result was stored. It isn't if another replica has overtaken it.
+    /// Whether this evaluation's result was stored. False if another replica stored a later one.
     pub is_evaluation_stored: bool,
-    /// Whether an ingest process runs that reports no problem with storing.
+    /// Whether at least one running ingest process can store events.
     pub can_store: bool,
     pub has_worker: bool,
     /// The subscriptions to `hooks.system`, through which alerts are sent.

@@ -300,7 +300,7 @@ fn listener_card(listener: &Listener, event: &Event) -> ResultCard {
     }
 }
 
-/// Renders the subscriptions whose filter excludes the event, for the tab Deliveries. Empty if the
+/// Renders the subscriptions whose filter excludes the event, for the Deliveries tab. Empty if the
 /// event has no recipients, because [`show`] then renders these cards itself.
 pub fn exclusions(data: &EventData) -> Markup {
     let has_recipients = !data.deliveries.is_empty()

@@ -21,7 +21,7 @@ use std::collections::HashMap;
 /// the others.
 const MAX_SUBSCRIPTIONS: usize = 3;
 
-/// The causes of the newest failures. Empty except in the tab Failures with a subscription chosen.
+/// The causes of the newest failures. Empty except in the Failures tab with a subscription chosen.
 #[derive(Debug, Default)]
 pub(super) struct Causes {
     by_delivery: HashMap<DeliveryId, FailureRow>,
@@ -35,7 +35,7 @@ impl Causes {
         db: &Connection,
         undelivered: &NewestUndelivered,
     ) -> Result<Self, Error> {
-        let (Tab::Failures, Some(subscription)) = (view.tab, &view.chosen) else {
+        let (Tab::Failures, Some(subscription)) = (view.tab, &view.selected_subscription) else {
             return Ok(Self::default());
         };
 
@@ -85,11 +85,15 @@ impl Causes {
     /// Renders one line for each group, the most frequent first. A search gets no such lines,
     /// because it reads only enough events for one page, and so can't count the groups.
     pub fn card(&self, view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
-        if view.tab == Tab::Failures && view.chosen.is_none() && !view.has_search() {
+        if view.tab == Tab::Failures && view.selected_subscription.is_none() && !view.has_search() {
             return failing_subscriptions(view, undelivered);
         }
 
-        let Some(subscription) = view.chosen.as_ref().filter(|_| self.groups.count() > 0) else {
+        let Some(subscription) = view
+            .selected_subscription
+            .as_ref()
+            .filter(|_| self.groups.count() > 0)
+        else {
             return html! {};
         };
 

@@ -1,4 +1,4 @@
-//! Counts that may be inexact, and the deliveries that the tabs Failures and Waiting count.
+//! Counts that may be inexact, and the deliveries that the Failures and Waiting tabs count.
 
 use super::view::ListView;
 use crate::events::undelivered::{FailuresPart, UndeliveredEntries};
@@ -63,7 +63,7 @@ impl Render for Count {
     }
 }
 
-/// The newest deliveries of the tabs Failures and Waiting, before any search is applied. They are
+/// The newest deliveries of the Failures and Waiting tabs, before any search is applied. They are
 /// read for every tab, because the counts of those two tabs are always shown.
 #[derive(Debug)]
 pub(super) struct NewestUndelivered {

@@ -44,7 +44,7 @@ pub(super) fn message(view: &ListView<'_>, next: Option<&str>) -> Markup {
             @if view.tab == Tab::Failures { (forwarder_note(view)) }
         } @else if view.tab == Tab::All {
             h2 { "No events yet" }
-            @match &view.chosen {
+            @match &view.selected_subscription {
                 Some(chosen) => p { "Each new event for " (chosen.settings.name) " appears here." },
                 None if view.heads.is_empty() && !view.context.caller.is_admin() => p {
                     "You don’t have access to any source yet. Ask an administrator."
@@ -57,7 +57,7 @@ pub(super) fn message(view: &ListView<'_>, next: Option<&str>) -> Markup {
     } }
 }
 
-/// Like [`message`], for the tab Failures. That tab is also empty while retried deliveries are
+/// Like [`message`], for the Failures tab. That tab is also empty while retried deliveries are
 /// still being sent, which must not look as if they had succeeded.
 pub(super) fn failures_message(
     view: &ListView<'_>,
@@ -79,7 +79,7 @@ pub(super) fn failures_message(
             (sentence_case(&count.text()))
             @if is_one { " delivery has" } @else { " deliveries have" } " no result yet"
         }
-        @if summary.outcome.is_some() {
+        @if summary.retry_outcome.is_some() {
             p { "Any that fail again will appear here." }
         } @else {
             p {
@@ -92,7 +92,7 @@ pub(super) fn failures_message(
 }
 
 fn empty_tab(view: &ListView<'_>) -> Markup {
-    if view.subscriptions.is_empty() && view.chosen.is_none() {
+    if view.subscriptions.is_empty() && view.selected_subscription.is_none() {
         return html! {
             h2 { "No deliveries yet" }
             p {
@@ -122,7 +122,7 @@ fn empty_tab(view: &ListView<'_>) -> Markup {
     } }
 }
 
-/// Says where to find failed forward results. They aren't deliveries, so the tab Failures doesn't
+/// Says where to find failed forward results. They aren't deliveries, so the Failures tab doesn't
 /// list them.
 fn forwarder_note(view: &ListView<'_>) -> Markup {
     html! { p {
@@ -136,7 +136,7 @@ pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
     html! { @if let Some(end) = end { p.hint.advice { "Searched back to " (time_ago(end.at)) "." } } }
 }
 
-/// Reads hints on why a search found nothing. There are none unless the page `is_empty`.
+/// Reads hints on why a search found nothing. Returns none unless `is_empty` is true.
 pub(super) async fn hints(
     view: &ListView<'_>,
     db: &Connection,
@@ -183,11 +183,11 @@ pub(super) fn search_advice(view: &ListView<'_>, page: &ListPage) -> Markup {
 fn general_advice(view: &ListView<'_>) -> Markup {
     let schemes = &view.context.state.schemes;
     let heads = view.listed_heads();
-    let encoded = heads
+    let advice_on_encoding = heads
         .iter()
         .find_map(|head| encoding_advice(schemes, &head.source));
     // With a single source, the search hints already include the advice about encoded values.
-    let has_several_sources = view.chosen.is_none() && heads.len() > 1;
+    let has_several_sources = view.selected_subscription.is_none() && heads.len() > 1;
 
     html! { p.hint.advice {
         "A search finds whole values. To compare a field, use " code { "FIELD=VALUE" } " or "
@@ -196,6 +196,6 @@ fn general_advice(view: &ListView<'_>) -> Markup {
         @if view.context.caller.is_admin() {
             " To find a text anywhere, run " code { "hooksctl events list --containing TEXT" } "."
         }
-        @if has_several_sources && let Some(advice) = encoded { " " (prose(advice)) }
+        @if has_several_sources && let Some(advice) = advice_on_encoding { " " (prose(advice)) }
     } }
 }

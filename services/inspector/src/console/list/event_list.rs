@@ -97,7 +97,7 @@ pub(super) fn render(view: &ListView<'_>, list: &EventList, open: Option<&ListPo
     // `autocomplete` is off, because after Back a browser would restore the ticks by their
     // position, although the rows may have moved.
     html! { form.listing autocomplete="off" method="get" action="/events/replay" {
-        @if let Some(chosen) = &view.chosen {
+        @if let Some(chosen) = &view.selected_subscription {
             input type="hidden" name=(Param::Recipient.name()) value=(chosen.id);
         }
         (line_above_rows(view, page.times.first().copied()))

@@ -57,7 +57,7 @@ impl Histogram {
         }
     }
 
-    /// Reads the bars. They count received events in the tab All, and attempts in the other tabs or
+    /// Reads the bars. They count received events in the All tab, and attempts in the other tabs or
     /// when a subscription is chosen.
     pub async fn read(
         view: &ListView<'_>,
@@ -65,7 +65,7 @@ impl Histogram {
         page: &ListPage,
     ) -> Result<Self, Error> {
         let oldest_shown = page.times.last().copied();
-        if view.tab != Tab::All || view.chosen.is_some() {
+        if view.tab != Tab::All || view.selected_subscription.is_some() {
             return Self::new(view, BarUnit::Attempts, oldest_shown)
                 .with_attempts(view, db)
                 .await;
@@ -104,7 +104,7 @@ impl Histogram {
     async fn with_attempts(mut self, view: &ListView<'_>, db: &Connection) -> Result<Self, Error> {
         let mut chosen_source = Vec::from_iter(view.filter.source.clone());
         chosen_source.retain(|source| view.visible.covers(source));
-        let subject = match &view.chosen {
+        let subject = match &view.selected_subscription {
             Some(subscription) => TotalsScope::Subscription {
                 id: &subscription.id,
                 source: &subscription.source,
@@ -128,7 +128,7 @@ impl Histogram {
     /// The number of successful attempts for the chosen subscription, if the bars cover the chosen
     /// period.
     pub fn delivered_in_period(&self, view: &ListView<'_>) -> Option<i64> {
-        if !self.covers_period(view) || view.chosen.is_none() {
+        if !self.covers_period(view) || view.selected_subscription.is_none() {
             return None;
         }
         Some(self.chosen_bars(view).map(|bar| bar.count).sum())

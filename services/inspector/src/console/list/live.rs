@@ -42,7 +42,9 @@ impl LiveStream {
         Self {
             path: view.address.without(&[Param::Tab]).at("/events/live"),
             after: StreamPosition::from_heads(heads),
-            inserts: is_first_page && view.filter.state.is_none() && view.chosen.is_none(),
+            inserts: is_first_page
+                && view.filter.state.is_none()
+                && view.selected_subscription.is_none(),
         }
     }
 }

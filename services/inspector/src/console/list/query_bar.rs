@@ -227,7 +227,10 @@ async fn common_types(
     db: &Connection,
     page: &ListPage,
 ) -> Result<Vec<String>, Error> {
-    let subscribed_source = view.chosen.as_ref().map(|chosen| &chosen.source);
+    let subscribed_source = view
+        .selected_subscription
+        .as_ref()
+        .map(|chosen| &chosen.source);
     let source = view.filter.source.as_ref().or(subscribed_source);
     let types: Vec<String> = match source.filter(|source| view.visible.covers(source)) {
         Some(source) => {
@@ -278,7 +281,7 @@ fn subscription_chip(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Ma
         .filter(|subscription| view.visible.covers(&subscription.source))
         .filter(|subscription| chosen_source.is_none_or(|name| *name == subscription.source))
         .collect();
-    if offered.is_empty() && view.chosen.is_none() {
+    if offered.is_empty() && view.selected_subscription.is_none() {
         return html! {};
     }
 
@@ -309,13 +312,16 @@ fn subscription_chip(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Ma
         @if offered.len() > MAX_SUBSCRIPTIONS {
             p.hint { "Only the first " (MAX_SUBSCRIPTIONS) " are listed. Choose a source to see others." }
         }
-        @if let Some(chosen) = &view.chosen {
+        @if let Some(chosen) = &view.selected_subscription {
             hr;
             a href={ "/subscriptions/" (chosen.id) } { span.cut { "Open " (chosen.settings.name) } }
         }
     };
 
-    let name = view.chosen.as_ref().map(|chosen| &chosen.settings.name);
+    let name = view
+        .selected_subscription
+        .as_ref()
+        .map(|chosen| &chosen.settings.name);
     chip("Subscription", name, &link(None), menu)
 }
 

@@ -80,7 +80,7 @@ pub(super) struct ListSummary {
     counts: TabCounts,
     /// Whether the matches of a search have yet to be counted.
     is_deferred: bool,
-    pub outcome: Option<RetryOutcome>,
+    pub retry_outcome: Option<RetryOutcome>,
     histogram: Option<Histogram>,
     /// The number of rows in the current tab. None if it is unknown, or if all rows fit on one
     /// page.
@@ -93,7 +93,7 @@ impl ListSummary {
         db: &Connection,
         undelivered: &NewestUndelivered,
         page: &ListPage,
-        outcome: Option<RetryOutcome>,
+        retry_outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
         let is_deferred = view.has_search() && !view.context.query.flag(COUNTS);
 
@@ -102,7 +102,7 @@ impl ListSummary {
         } else if view.has_search() {
             let (counts, histogram) = count_matches(view, db, undelivered).await?;
             (counts, Some(histogram))
-        } else if outcome.is_some() {
+        } else if retry_outcome.is_some() {
             (TabCounts::read(view, db, undelivered).await?, None)
         } else {
             let histogram = Histogram::read(view, db, page).await?;
@@ -133,19 +133,19 @@ impl ListSummary {
         Ok(Self {
             counts,
             is_deferred,
-            outcome,
+            retry_outcome,
             histogram,
             total,
         })
     }
 
-    /// How many deliveries have no result yet. This is the count of the tab Waiting, unless the
+    /// How many deliveries have no result yet. This is the count of the Waiting tab, unless the
     /// retry's own count is higher. That can happen because the retry's count was read earlier, and
     /// because the list's filters may hide some of the retried deliveries.
     pub fn without_result(&self) -> Count {
         let waiting = self.counts.pending.unwrap_or_default();
         let retried = self
-            .outcome
+            .retry_outcome
             .as_ref()
             .map_or(0, |outcome| outcome.tally().without_result);
 
@@ -165,7 +165,7 @@ impl ListSummary {
                 data-retried=[view.context.query.get(RETRIED)]
             {
                 (tabs(view, Some(view.tab), &self.counts, own_results))
-                @match (&self.outcome, &self.histogram) {
+                @match (&self.retry_outcome, &self.histogram) {
                     (Some(outcome), _) => (outcome.card(view.context, &view.address)),
                     (None, Some(histogram)) => (histogram.render(view)),
                     (None, None) => (Histogram::placeholder(&counts_path)),
@@ -184,7 +184,7 @@ pub(super) fn without_counts(view: &ListView<'_>) -> Markup {
     tabs(view, Some(view.tab), &TabCounts::default(), None)
 }
 
-/// Renders the tabs. If `current` is None, the tab Rejected is the current one.
+/// Renders the tabs. If `current` is None, the Rejected tab is the current one.
 fn tabs(
     view: &ListView<'_>,
     current: Option<Tab>,
@@ -234,13 +234,13 @@ fn shows_deliveries(view: &ListView<'_>, counts: &TabCounts) -> bool {
         .flatten()
         .any(|count| count.number > 0);
 
-    view.chosen.is_some() || has_subscription || has_undelivered
+    view.selected_subscription.is_some() || has_subscription || has_undelivered
 }
 
-/// Whether to show the tab Rejected. It is only for administrators, because a rejected request can
+/// Whether to show the Rejected tab. It is only for administrators, because a rejected request can
 /// contain anything, and is hidden while a subscription is chosen.
 fn shows_rejected(view: &ListView<'_>) -> bool {
-    view.context.caller.is_admin() && view.chosen.is_none()
+    view.context.caller.is_admin() && view.selected_subscription.is_none()
 }
 
 async fn count_rejected(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>, Error> {
@@ -259,7 +259,7 @@ async fn count_all(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>
     let Some(from) = view.filter.from.filter(|from| *from >= oldest_sampled) else {
         return Ok(None);
     };
-    if view.chosen.is_some() {
+    if view.selected_subscription.is_some() {
         return Ok(None);
     }
 
@@ -276,7 +276,7 @@ async fn count_all(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>
     ))
 }
 
-/// Counts the tab Waiting: untried deliveries, plus the events that subscriptions haven't reached.
+/// Counts the Waiting tab: untried deliveries, plus the events that subscriptions haven't reached.
 async fn count_pending(
     view: &ListView<'_>,
     db: &Connection,

@@ -32,7 +32,7 @@ pub(super) struct ListView<'a> {
     /// The subscriptions whose deliveries the caller may see.
     pub subscriptions: Vec<Subscription>,
     /// The subscription that the list is limited to. It can be a deleted one.
-    pub chosen: Option<Subscription>,
+    pub selected_subscription: Option<Subscription>,
 }
 
 impl<'a> ListView<'a> {
@@ -47,7 +47,7 @@ impl<'a> ListView<'a> {
         let mut heads = heads(db).await?;
         heads.retain(|head| visible.covers(&head.source));
 
-        let chosen = match filter.find_subscription(db, &visible).await? {
+        let selected_subscription = match filter.find_subscription(db, &visible).await? {
             Some(choice) => Some(subscriptions::show(db, &choice.id).await?),
             None => None,
         };
@@ -61,14 +61,14 @@ impl<'a> ListView<'a> {
             filter,
             visible,
             heads,
-            chosen,
+            selected_subscription,
         })
     }
 
-    /// Selects the deliveries that the tabs Failures and Waiting list with this filter.
+    /// Selects the deliveries that the Failures and Waiting tabs list with this filter.
     pub fn scope<'b>(&'b self, filter: &'b EventFilter) -> UndeliveredScope<'b> {
-        let subscriptions = match &self.chosen {
-            Some(chosen) => std::slice::from_ref(chosen),
+        let subscriptions = match &self.selected_subscription {
+            Some(selected) => std::slice::from_ref(selected),
             None => &self.subscriptions,
         };
         UndeliveredScope {
@@ -78,7 +78,7 @@ impl<'a> ListView<'a> {
         }
     }
 
-    /// The heads of the sources whose events the tab All lists.
+    /// The heads of the sources whose events the All tab lists.
     pub fn listed_heads(&self) -> Vec<SourceHead> {
         let heads = self
             .heads

@@ -19,7 +19,7 @@ const MAX_LINES: usize = 5;
 const MAX_ERRORS: usize = 3;
 /// The maximum number of problems that a list shows once it is expanded. The lists of sources and
 /// subscriptions show the rest.
-const MAX_UNFOLDED: usize = 30;
+const MAX_EXPANDED: usize = 30;
 
 /// Whether requests fail, but not yet for long enough to need attention.
 fn is_brief_failure(problem: &Problem) -> bool {
@@ -36,7 +36,7 @@ pub fn tone(problem: &Problem) -> Tone {
     }
 }
 
-/// Lists the problems that need attention, and folds all but a few. Empty if there are none.
+/// Lists the problems that need attention, and collapses all but a few. Empty if there are none.
 pub fn attention_list<'a>(
     context: &RequestContext,
     problems: impl IntoIterator<Item = &'a Problem>,
@@ -48,7 +48,7 @@ pub fn attention_list<'a>(
 
     html! { @if !listed.is_empty() {
         (hidden_heading(listed.len()))
-        ul.problems.card { (folded_lines(context, listed)) }
+        ul.problems.card { (collapsed_lines(context, listed)) }
     } }
 }
 
@@ -65,7 +65,7 @@ pub fn overview_list(context: &RequestContext, problems: &[Problem], all_clear: 
     html! {
         @if urgent > 0 { (hidden_heading(urgent)) }
         ul.problems.card {
-            @if listed.is_empty() { (all_clear) } @else { (folded_lines(context, listed)) }
+            @if listed.is_empty() { (all_clear) } @else { (collapsed_lines(context, listed)) }
         }
     }
 }
@@ -77,8 +77,8 @@ fn hidden_heading(total: usize) -> Markup {
     } }
 }
 
-/// A line for each of the first few problems, and one that unfolds the others.
-fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
+/// A line for each of the first few problems, and one that expands to show the others.
+fn collapsed_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
     let total = listed.len();
     // Urgent problems and brief failures each have their own limit, so that brief failures never
     // crowd out a problem that needs attention.
@@ -90,7 +90,7 @@ fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
             &mut brief
         };
         *count += 1;
-        *count <= MAX_UNFOLDED
+        *count <= MAX_EXPANDED
     });
     let (first, rest) = listed.split_at(total.min(MAX_LINES));
 
@@ -105,7 +105,7 @@ fn folded_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
 }
 
 /// One line of a `ul.problems`. It links to the page of the problem's subject, which has the
-/// details and the advice. The relay's own components have no page, so their lines unfold instead.
+/// details and the advice. The relay's own components have no page, so their lines expand instead.
 fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
     let tone = tone(problem);
     let details = problem.details();
@@ -130,14 +130,14 @@ fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
                 summary { (cells) }
                 div.remedy {
                     p { (prose(details)) " " (advice(problem)) }
-                    div.buttons { (remedy(context, problem).unwrap_or_default()) }
+                    div.buttons { (next_step_button(context, problem).unwrap_or_default()) }
                 }
             },
         }
     } }
 }
 
-/// The most frequent errors of a problem, in the last row of its line.
+/// The most frequent errors of a problem, shown below its summary.
 fn errors(problem: &Problem) -> Markup {
     html! { @if !problem.errors.is_empty() { span.errors {
         @for error in problem.errors.iter().take(MAX_ERRORS) {
@@ -178,7 +178,7 @@ pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
     status_line(
         tone(problem),
         words,
-        remedy(context, problem).unwrap_or_default(),
+        next_step_button(context, problem).unwrap_or_default(),
     )
 }
 
@@ -219,7 +219,7 @@ fn link(path: &str, label: &str) -> Markup {
 
 /// The button for the problem's next step. None if the caller may not take that step, or if the
 /// subject's page already has such a button.
-fn remedy(context: &RequestContext, problem: &Problem) -> Option<Markup> {
+fn next_step_button(context: &RequestContext, problem: &Problem) -> Option<Markup> {
     let step = &problem.next_step;
     if problem.kind == ProblemKind::FailedDeliveries {
         let id = problem.subject.subscription_id.as_ref()?;

@@ -167,7 +167,7 @@ impl SubscriptionFacts {
         self.retrying - self.requeued
     }
 
-    /// The events that wait for their first attempt, which the tab Waiting lists.
+    /// The events that wait for their first attempt, which the Waiting tab lists.
     pub fn untried(&self) -> Lag {
         Lag {
             events: (self.lag.events - self.retrying_now()).max(0),

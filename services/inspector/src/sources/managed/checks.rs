@@ -207,7 +207,7 @@ impl SourceDraft {
     /// Generates a secret in a format that the verifier accepts.
     fn generate(&self, config: &Config) -> Result<CheckOutcome, FieldError> {
         if !can_sign(&self.source.verifier) {
-            return Err(cannot_generate(
+            return Err(generate_secret_error(
                 "this verifier needs a public key or an id from the provider",
             ));
         }
@@ -220,7 +220,7 @@ impl SourceDraft {
             .into_iter()
             .find_map(|text| self.compile(config, Some(text.into())).ok())
             .ok_or_else(|| {
-                cannot_generate("this verifier needs a secret in the provider's format")
+                generate_secret_error("this verifier needs a secret in the provider's format")
             })?;
 
         if let Some(preset) = self.source.verifier.as_str().and_then(preset)
@@ -260,7 +260,7 @@ impl SourceDraft {
     }
 }
 
-fn cannot_generate(reason: &str) -> FieldError {
+fn generate_secret_error(reason: &str) -> FieldError {
     FieldError::new("generate_secret", format!("{reason}: set it with `secret`"))
 }
 

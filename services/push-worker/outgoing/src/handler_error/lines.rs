@@ -40,7 +40,7 @@ impl Line {
 
     /// Whether the line is just the label "Message", such as the first cell of a table row.
     pub fn is_message_label(&self) -> bool {
-        // This can run again for each tag that follows, so its cost must not depend on line length.
+        // This may run for every HTML tag after the line, so it must be cheap even for long lines.
         let label = self.text.strip_suffix(':').unwrap_or(&self.text);
         label.eq_ignore_ascii_case("message")
     }
@@ -51,13 +51,15 @@ impl Line {
     }
 
     /// The qualified name that the line begins with, such as `java.io.IOException`.
-    fn first_name(&self) -> &str {
+    fn leading_qualified_name(&self) -> &str {
         let ends_name = |next: char| !is_word_character(next) && !NAME_SEPARATORS.contains(&next);
         self.text.split(ends_name).next().unwrap_or_default()
     }
 
     fn begins_with_exception(&self) -> bool {
-        self.first_name().split(NAME_SEPARATORS).any(is_exception)
+        self.leading_qualified_name()
+            .split(NAME_SEPARATORS)
+            .any(is_exception)
     }
 
     fn begins_with_word(&self, word: &str) -> bool {
@@ -67,7 +69,8 @@ impl Line {
 
     /// Whether the line only introduces the message, which continues on the next candidate line.
     fn is_introduction(&self) -> bool {
-        let is_bare_exception = self.first_name() == self.text && is_exception(&self.text);
+        let is_bare_exception =
+            self.leading_qualified_name() == self.text && is_exception(&self.text);
         let is_short = self.text.split_whitespace().count() <= MAX_INTRODUCTION_WORDS;
         is_bare_exception
             || is_file_location(&self.text)

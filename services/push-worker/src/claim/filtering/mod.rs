@@ -602,7 +602,7 @@ impl FilterTask {
         self.metrics
             .filtered_out
             .add(name, progress.excluded_until(moved.cursor));
-        if let Some(events) = progress.without_key_until(moved.cursor) {
+        if let Some(events) = progress.count_without_key_until(moved.cursor) {
             self.metrics.without_key.add(name, events);
         }
         if let Some(deliveries) = moved.replaced {

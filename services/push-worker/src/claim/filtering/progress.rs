@@ -110,7 +110,7 @@ impl FilterProgress {
 
     /// Counts the matching events up to `cursor` that have no ordering key. Returns None if the
     /// subscription does not use ordering keys.
-    pub fn without_key_until(&self, cursor: i64) -> Option<u64> {
+    pub fn count_without_key_until(&self, cursor: i64) -> Option<u64> {
         let without_key = self
             .matching
             .iter()

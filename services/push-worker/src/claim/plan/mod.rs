@@ -91,19 +91,19 @@ pub fn plan(subscription: &LockedSubscription, quota: Quota) -> ClaimPlan<'_> {
     ClaimPlan {
         subscription,
         ceilings,
-        free_window: free_window(subscription, quota),
+        room_in_window: room_in_window(subscription, quota),
         rate_left: rate_left(subscription),
     }
 }
 
 /// How many requests may start now, retries and first attempts together.
 pub fn room(subscription: &LockedSubscription, quota: Quota) -> usize {
-    allowance(subscription, quota).min(free_window(subscription, quota))
+    room_ignoring_window(subscription, quota).min(room_in_window(subscription, quota))
 }
 
 /// How many requests the worker's slots and the rate limit allow now, regardless of how full the
 /// window is. Zero during a pause.
-fn allowance(subscription: &LockedSubscription, quota: Quota) -> usize {
+fn room_ignoring_window(subscription: &LockedSubscription, quota: Quota) -> usize {
     if let Some(until) = subscription.paused_until
         && until > subscription.measured_at
     {
@@ -126,7 +126,7 @@ fn window(subscription: &LockedSubscription, quota: Quota) -> usize {
     quota.window.min(stored as usize)
 }
 
-fn free_window(subscription: &LockedSubscription, quota: Quota) -> usize {
+fn room_in_window(subscription: &LockedSubscription, quota: Quota) -> usize {
     window(subscription, quota).saturating_sub(subscription.in_flight as usize)
 }
 
@@ -153,12 +153,12 @@ pub fn may_have_due(subscription: &LockedSubscription) -> bool {
 /// delivery. The ceilings allow both, because only the statements can tell which case applies, and
 /// whether a request is still in flight (`claim_oldest.sql` says why).
 fn ordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilings {
-    if allowance(subscription, quota) == 0 {
+    if room_ignoring_window(subscription, quota) == 0 {
         return Ceilings::default();
     }
 
     Ceilings {
-        oldest: may_have_due(subscription),
+        may_claim_oldest: may_have_due(subscription),
         new_events: usize::from(subscription.new_events > 0),
         ..Ceilings::default()
     }
@@ -199,7 +199,7 @@ fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilin
             first_attempts,
             lookahead,
             new_events,
-            oldest: false,
+            may_claim_oldest: false,
         }
     } else if may_have_due(subscription) {
         // No room is needed for new events, so due deliveries may use all of it, even if more of
@@ -210,7 +210,7 @@ fn unordered_ceilings(subscription: &LockedSubscription, quota: Quota) -> Ceilin
             first_attempts: max_first_attempts,
             lookahead,
             new_events: 0,
-            oldest: false,
+            may_claim_oldest: false,
         }
     } else {
         Ceilings::default()
@@ -330,7 +330,7 @@ fn revisit_delay(
     if !has_claimed && taken.cursor_steps > 0 {
         return Some(Duration::ZERO);
     }
-    if has_claimed && taken.deliveries >= free_window(subscription, quota) {
+    if has_claimed && taken.deliveries >= room_in_window(subscription, quota) {
         return None;
     }
 

@@ -281,7 +281,7 @@ fn ordered_subscription_gets_its_oldest_delivery_or_one_new_event() {
     for (name, changes, oldest, new_events) in cases {
         let subscription = with(&[&[ordered as Change], *changes].concat());
         let expected = Ceilings {
-            oldest: *oldest,
+            may_claim_oldest: *oldest,
             new_events: *new_events,
             ..Ceilings::default()
         };

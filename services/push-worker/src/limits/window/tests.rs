@@ -427,8 +427,8 @@ fn short_absence_and_a_run_of_bad_events_cost_seconds() {
     assert!(bad_events.first_success_seconds < 2.0, "{bad_events:?}");
 }
 
-/// The most timeouts for 200 events, with one worker and with four. Each worker sees only a part of
-/// the requests, so four notice a queue later.
+/// Limits the timeouts for 200 events, with one worker and with four. Each worker sees only a part
+/// of the requests, so four notice a queue later.
 #[test]
 fn server_with_one_thread_gets_few_requests_twice() {
     for (work_seconds, spread, max_timeouts) in [

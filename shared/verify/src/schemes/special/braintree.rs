@@ -67,7 +67,7 @@ fn public_key<'c>(context: &CompileContext<'c>) -> Option<&'c str> {
         return Some(public_key);
     }
 
-    if context.postpone_secret() {
+    if context.accepts_missing_secret() {
         return Some("");
     }
     None

@@ -51,11 +51,11 @@ impl Certificates {
     }
 
     /// Protects a certificate from eviction, once it has verified a request for this source.
-    fn mark_proved(&self, url: String, now: OffsetDateTime) {
+    fn protect_from_eviction(&self, url: String, now: OffsetDateTime) {
         if let Some(store) = &self.store
             && let Some(key_request) = self.required_key(url)
         {
-            store.mark_proved(&key_request, now);
+            store.protect_from_eviction(&key_request, now);
         }
     }
 

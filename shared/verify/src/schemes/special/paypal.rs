@@ -31,7 +31,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         webhook_ids.push(secret.expose_secret().to_owned());
     }
 
-    let is_missing = webhook_ids.is_empty() && !context.postpone_secret();
+    let is_missing = webhook_ids.is_empty() && !context.accepts_missing_secret();
     if is_missing || webhook_ids.iter().any(String::is_empty) {
         fields.error(
             "webhook_id",
@@ -107,7 +107,7 @@ impl Check for Paypal {
             if certificate.is_valid_at(now)
                 && certificate.verifies(RsaHash::Sha256, &text, &signature)
             {
-                self.certificates.mark_proved(url, now);
+                self.certificates.protect_from_eviction(url, now);
                 return Ok(Some(time));
             }
         }

@@ -58,7 +58,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         topics.push(secret.expose_secret().to_owned());
     }
 
-    let is_missing = topics.is_empty() && !context.postpone_secret();
+    let is_missing = topics.is_empty() && !context.accepts_missing_secret();
     if is_missing || topics.iter().any(String::is_empty) {
         fields.error(
             "topic_arns",
@@ -220,7 +220,7 @@ impl Check for Sns {
             ));
         }
 
-        self.certificates.mark_proved(url, now);
+        self.certificates.protect_from_eviction(url, now);
         Ok(Some(time))
     }
 

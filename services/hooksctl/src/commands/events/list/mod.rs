@@ -64,7 +64,7 @@ pub struct ListArgs {
     /// Only with this provider's id
     #[arg(long, value_name = "ID", conflicts_with = "containing")]
     provider_id: Option<String>,
-    /// Only of this type
+    /// Only events of this type
     #[arg(long = "type", value_name = "TYPE", conflicts_with = "containing")]
     event_type: Option<String>,
     /// Only events for this subscription (name or id)

@@ -1,4 +1,4 @@
-//! Reads failed and open deliveries, for the tabs Failures and Waiting. Each statement starts from
+//! Reads failed and open deliveries, for the Failures and Waiting tabs. Each statement starts from
 //! a partial index, so the number of delivered events does not matter.
 
 use crate::event_log::store::events::ListPosition;

@@ -85,7 +85,7 @@ pub(super) fn render(
     }
 }
 
-/// Retries are part of the backlog too, so the tab Waiting says where retries are listed.
+/// Retries are part of the backlog too, so the Waiting tab says where retries are listed.
 fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Markup {
     let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
 

@@ -1,4 +1,4 @@
-//! Reads one page of the tab Failures or Waiting, and works out where the next page begins.
+//! Reads one page of the Failures or Waiting tab, and works out where the next page begins.
 //!
 //! The newest entries of both tabs have already been read for the tabs' counts, so the first page
 //! reuses them.
@@ -19,7 +19,7 @@ use crate::push::store::deliveries::by_ids;
 use crate::ui::list_address::Param;
 use hooks_core::db::Connection;
 
-/// Reads the requested page of the tab Failures.
+/// Reads the requested page of the Failures tab.
 pub(in crate::console::list) async fn read_failures(
     view: &ListView<'_>,
     db: &Connection,
@@ -55,7 +55,7 @@ pub(in crate::console::list) async fn read_failures(
     read_rows(view, db, entries, next.map(|next| next.encode())).await
 }
 
-/// Reads the requested page of the tab Waiting.
+/// Reads the requested page of the Waiting tab.
 pub(in crate::console::list) async fn read_waiting(
     view: &ListView<'_>,
     db: &Connection,

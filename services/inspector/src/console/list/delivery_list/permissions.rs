@@ -24,7 +24,7 @@ pub fn can_act_on_all(view: &ListView<'_>, count: Count) -> bool {
     view.context.caller.is_operator() && !view.has_search() && !count.is_zero()
 }
 
-/// The bulk actions that the tab Failures offers.
+/// The bulk actions that the Failures tab offers.
 pub struct FailureActions {
     pub can_cancel_all: bool,
     pub can_retry_all: bool,
@@ -60,7 +60,7 @@ impl FailureActions {
 
 /// A bulk retry skips deliveries that are already retrying while their subscription is not active.
 fn is_skipped_by_retry(view: &ListView<'_>, entry: &UndeliveredEntry) -> bool {
-    let mut subscriptions = view.chosen.iter().chain(&view.subscriptions);
+    let mut subscriptions = view.selected_subscription.iter().chain(&view.subscriptions);
     entry.is_retrying
         && subscriptions.any(|subscription| {
             subscription.id == entry.subscription_id

@@ -1,4 +1,4 @@
-//! Renders one row of the tab Failures or Waiting.
+//! Renders one row of the Failures or Waiting tab.
 
 use super::permissions::can_select;
 use crate::console::deliveries::delivery::is_shown_by_event;
@@ -31,7 +31,7 @@ pub fn render(
 ) -> Markup {
     let context = view.context;
     let event = &entry.event;
-    let mut subscriptions = view.chosen.iter().chain(&view.subscriptions);
+    let mut subscriptions = view.selected_subscription.iter().chain(&view.subscriptions);
     let Some(subscription) =
         subscriptions.find(|subscription| subscription.id == entry.subscription_id)
     else {
@@ -74,7 +74,7 @@ pub fn render(
             None => format!("{}/{}, no longer stored", event.source, event.sequence),
         },
         facts: facts_of(title),
-        recipient: view.chosen.is_none().then_some(name),
+        recipient: view.selected_subscription.is_none().then_some(name),
         result: result(view.tab, subscription, delivery),
     };
     row.render(&context.state.schemes)

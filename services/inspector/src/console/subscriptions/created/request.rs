@@ -52,7 +52,7 @@ pub fn card(
     secret: &Secret,
 ) -> Markup {
     let Some(result) = result else {
-        return without_request("This event is too large to show");
+        return no_request_card("This event is too large to show");
     };
     let (method, url, headers, body, body_bytes) = match result {
         ScriptResult::Send {
@@ -62,8 +62,8 @@ pub fn card(
             body,
             body_bytes,
         } => (method, url, headers, body, body_bytes),
-        ScriptResult::Cancel => return without_request("Your script cancels this event"),
-        ScriptResult::Error { message } => return without_request(message),
+        ScriptResult::Cancel => return no_request_card("Your script cancels this event"),
+        ScriptResult::Error { message } => return no_request_card(message),
     };
 
     let url = if subscription.settings.may_be_chat(&subscription.source) {
@@ -83,7 +83,7 @@ pub fn card(
     } }
 }
 
-fn without_request(reason: &str) -> Markup {
+fn no_request_card(reason: &str) -> Markup {
     html! { div.card { div.empty { p { (sentence(reason)) } } } }
 }
 
