@@ -9,11 +9,13 @@ where account.verified_until <= now()
 
 -- What each token may do now: never more than its owner. Ingest, subscribe and the inspector all
 -- use this view. A token that is revoked or expired, or whose owner is deactivated or unverified,
--- has no row.
+-- has no row. A token `is_trusted` if it has no owner, or if its owner is an administrator.
 create or replace view hooks_relay.token_rights as
 select
     token.id, token.secret_hash, token.kind, token.last_used_at, rights.is_admin,
-    -- The sources whose events the token may read. Null means all sources.
+    -- The sources whose events the token may read. Null means all sources. `scopes` holds source
+    -- names and keywords. With the keyword `account`, a personal access token (`pat`) reads
+    -- whatever its owner may read.
     case
         when rights.is_admin then null
         when token.kind = 'publish' then '{}'
@@ -30,7 +32,8 @@ select
         when token.kind = 'publish' and rights.is_trusted then token.scopes
         else '{}'
     end as publishes,
-    -- Whether subscribe leaves reusable credentials unmasked (ADR 29).
+    -- Whether subscribe leaves credentials in events unmasked, such as a provider's fixed token,
+    -- with which a reader could forge webhooks (ADR 29).
     rights.is_trusted and token.scopes && '{admin,credentials}' as reads_credentials,
     -- Whether the token may retry and cancel deliveries, and pause subscriptions, of the sources in
     -- `reads` (ADR 39).
@@ -45,7 +48,6 @@ select
     case when rights.is_trusted then token.id else account.id end as client_id
 from hooks_relay.tokens token
 left join hooks_relay.users account on account.id = token.owner_id
--- `is_trusted`: the token has no owner, or its owner is an administrator.
 cross join lateral (select account.id is null or account.role = 'admin' as is_trusted) owner_rights
 cross join lateral (
     select is_trusted, is_trusted and 'admin' = any(token.scopes) as is_admin

@@ -202,9 +202,9 @@ create or replace function hooks_relay.dated_text(
     )
 $$;
 
--- Appends an event to `hooks.system` and returns its sequence. After a promotion, it stores nothing
--- and returns null until ingest has called `raise_heads()`. `subject` is the id of a subscription,
--- or the name of a source.
+-- Appends an event to `hooks.system` and returns its sequence, which becomes the *head* of that
+-- source (log.sql). After a promotion, it stores nothing and returns null until ingest has called
+-- `raise_heads()`. `subject` is the id of a subscription, or the name of a source.
 create or replace function hooks_relay.store_system_event(
     subject text, type text, event_id text, data jsonb, occurrences int, public_url text
 ) returns bigint

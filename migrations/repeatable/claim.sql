@@ -38,7 +38,7 @@ $$;
 
 -- Returns the settings, state and counts of subscriptions, from which a worker plans its claim.
 -- `LockedSubscription` in the worker describes the columns. The caller has locked the cursor rows
--- of these subscriptions.
+-- (status rows in `subscription_cursors`) of these subscriptions.
 --
 -- This is a function only because a volatile function takes a new snapshot. The statement that
 -- locks the cursor rows has an older snapshot, which could miss the claims of the worker that held
@@ -88,6 +88,7 @@ begin
             select from hooks_relay.deliveries
             where subscription_id = requested.id and state = 'processing' and lost_claims > 0
                 and claim_expires_at <= statement_timestamp()),
+        -- `changed_keys` lists the ordering keys whose next delivery a claim must choose.
         settings.has_key and (
             select true from hooks_relay.changed_keys
             where subscription_id = requested.id
@@ -113,6 +114,7 @@ begin
     ) log
 
     -- The day of the next event: the day that contains the next sequence, or else a later one.
+    -- `event_days` has each day's range of sequences.
     cross join lateral (
         select case when log.new_events > 0 then coalesce(
             (select day from hooks_relay.event_days

@@ -19,8 +19,8 @@ begin
 end
 $$;
 
--- This table is written when any event is stored, and when sequence numbers are raised after a
--- restore or a promotion.
+-- This table holds each source's newest sequence. It is written when any event is stored, and when
+-- sequence numbers are raised after a restore or a promotion.
 create or replace trigger commit_durably
 before insert or update on hooks_relay.source_heads
 execute function hooks_relay.commit_durably();
@@ -30,7 +30,7 @@ create or replace trigger commit_durably
 before insert or update on hooks_relay.deliveries
 execute function hooks_relay.commit_durably();
 
--- Erasures.
+-- Erasures, each of which changes the single row of this table.
 create or replace trigger commit_durably
 before update on hooks_relay.erasure_revision
 execute function hooks_relay.commit_durably();

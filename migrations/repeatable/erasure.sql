@@ -1,7 +1,8 @@
--- Erasing the content of events (ADR 25).
+-- Erasing the content of events (ADR 25). Every erasure changes the single row of
+-- `erasure_revision`, which tells services to read their cached events again.
 
--- Locks the cursor rows of the subscriptions that have or can get deliveries from these sources,
--- and returns their ids.
+-- Locks the cursor rows (status rows in `subscription_cursors`) of the subscriptions that have or
+-- can get deliveries from these sources, and returns their ids.
 create or replace function hooks_relay.lock_subscriptions_of(source_names text[])
     returns text[]
     language sql as $$
@@ -21,8 +22,8 @@ revoke execute on function hooks_relay.lock_subscriptions_of from public;
 -- Overwrites the `dedupe_key` of erased events once ingest no longer needs it to detect duplicates.
 -- The key is a hash of the content, so somebody could use it to confirm a guess of what was erased.
 --
--- Erasures and maintenance call this. It does nothing while another transaction has locked
--- `erasure_revision`.
+-- Erasures and maintenance call this. It does nothing while another transaction, such as an
+-- erasure, holds the lock on `erasure_revision`.
 create or replace function hooks_relay.clear_erased_dedupe_keys() returns void language plpgsql as $$
 declare
     part record;
@@ -56,10 +57,10 @@ end
 $$;
 revoke execute on function hooks_relay.clear_erased_dedupe_keys from public;
 
--- Erases the content of events, and every text about their deliveries that can quote it. The arrays
--- have one element per event. Returns how many events it erased, not counting missing or already
--- erased events, and how many deliveries it cancelled. The inspector removes the events from the
--- search index in the same transaction.
+-- Erases the content of events, and the responses and error messages of their deliveries, which may
+-- quote that content. The arrays have one element per event. Returns how many events it erased, not
+-- counting missing or already erased events, and how many deliveries it cancelled. The inspector
+-- removes the events from the search index in the same transaction.
 --
 -- Locks `erasure_revision`, cursors, deliveries, the events and `forward_results`, in that order.
 create or replace function hooks_relay.erase_events(
@@ -77,8 +78,8 @@ begin
     update hooks_relay.erasure_revision set change_id = gen_random_uuid();
 
     -- With these locks nobody creates or claims a delivery. The table lock blocks new
-    -- subscriptions. It is taken after the cursor locks, as in an operator's edit, so the second
-    -- call of `lock_subscriptions_of` finds subscriptions that were created in between.
+    -- subscriptions. The cursors are locked before the table, as when an operator edits a
+    -- subscription. A subscription can be created in between, so lock the cursors again afterwards.
     perform hooks_relay.lock_subscriptions_of(sources);
     lock table hooks_relay.subscriptions in share mode;
     subscription_ids := hooks_relay.lock_subscriptions_of(sources);
@@ -128,8 +129,9 @@ begin
         key_hash = null
     where delivery.id = any(delivery_ids);
 
-    -- The hash of an ordering key could confirm a guess of the erased content, so keep a key in
-    -- `changed_keys` only if a delivery is still waiting for a claim to advance it.
+    -- The hash of an ordering key could confirm a guess of the erased content, so delete the keys
+    -- that have no waiting delivery from `changed_keys`, which lists the keys whose next delivery a
+    -- claim must choose (ordering.sql).
     delete from hooks_relay.changed_keys changed_key
     where changed_key.subscription_id = any(subscription_ids)
         and not exists (select from hooks_relay.waiting_behind_head(changed_key.key_hash, 1));

@@ -1,11 +1,11 @@
--- The results that `hooksctl forward` reports (ADR 59).
+-- The results that `hooksctl forward` reports: how its target responded to each event (ADR 59).
 
 -- Stores the forward results of one source, unless the token may not read that source. `results` is
 -- a list of objects whose members are named like the columns. Results for unknown or erased events
 -- are ignored, and only the newest 1,000 results of each source and `client_id` (see
 -- `token_rights`) are kept.
 --
--- This function is subscribe's only access to the table.
+-- This function is subscribe's only access to the table `forward_results`.
 create or replace function hooks_relay.record_forward_results(
     token uuid, source_name text, target_origin text, results jsonb
 )

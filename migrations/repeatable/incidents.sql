@@ -1,5 +1,6 @@
--- Stores the results of the inspector's *evaluations*, in which it checks for problems twice a
--- minute, and notices when the evaluations stop (ADR 54).
+-- Functions that store the inspector's *evaluations*, its checks for problems twice a minute, and
+-- that detect when evaluations have stopped (ADR 54). The single row of `alert_evaluation`
+-- describes the last evaluation, and `incidents` has the newest problem of each kind and subject.
 
 -- The active subscriptions whose requests are failing, for the push-workers' metrics.
 create or replace view hooks_relay.failing_subscriptions as
@@ -10,8 +11,9 @@ from hooks_relay.subscription_cursors cursor_row
 join hooks_relay.subscriptions subscription on subscription.id = cursor_row.subscription_id
 where cursor_row.state = 'active'
     and cursor_row.failing_since is not null
-    -- An operator may have cancelled the only failing delivery, so also require failures that are
-    -- recent and have gone on for five minutes, or a delivery that is still open.
+    -- An operator may have cancelled the only failing delivery, so also require either an open
+    -- delivery, or a last failure that is under five minutes old and came over five minutes after
+    -- the first.
     and (
         cursor_row.last_failure_at
             > greatest(now(), cursor_row.failing_since + interval '10 minutes')
@@ -56,7 +58,8 @@ revoke execute on function hooks_relay.change_incidents from public;
 -- the `reports` has changes to incidents, and may have an event that announces them. If that event
 -- can't be stored, its changes are skipped. Returns the type and the subject of each stored event.
 --
--- Locks `alert_evaluation`, the head of `hooks.system`, and then rows of `system_notices`.
+-- Locks `alert_evaluation`, the head of `hooks.system`, and then rows of `system_notices`, which
+-- count how often something has happened to a subject (alerts.sql).
 create or replace function hooks_relay.record_evaluation(
     read_version bigint, read_at timestamptz, reports jsonb, new_counts jsonb, public_url text
 ) returns setof text
@@ -95,10 +98,9 @@ begin
     -- Once the end of a problem is announced, reset its row in `system_notices`, so that the next
     -- occurrence is announced at once, however soon it comes.
     --
-    -- Occurrences that this evaluation may not have seen belong to the next problem, so their count
-    -- is kept. This applies to a row that is locked, and to a row that was counted up to a minute
-    -- before the evaluation, because a slow network can delay the commit of a count by many
-    -- seconds.
+    -- Occurrences that this evaluation may not have seen belong to the next problem. So skip locked
+    -- rows, and keep the count (`suppressed`) if `counted_at` is later than a minute before the
+    -- evaluation, because a slow network can delay the commit of a count by many seconds.
     update hooks_relay.system_notices notice
     set announced_at = '-infinity',
         suppressed = case
@@ -126,7 +128,8 @@ create or replace function hooks_relay.report_stopped_evaluation(event_id text, 
 declare
     evaluation hooks_relay.alert_evaluation;
 begin
-    -- One call adds at most a minute to `missed_for`, so that an outage of the database does not
+    -- `missed_for` is the time without an evaluation, and `missed_at` is when the watchdog last
+    -- added to it. One call adds at most a minute, so that an outage of the database does not
     -- count.
     update hooks_relay.alert_evaluation
     set missed_for = missed_for

@@ -1,5 +1,7 @@
 -- Lag: how many events a subscription still has to get, and the age of the oldest (ADR 31).
--- Metrics, alerts, pages and `hooksctl doctor` all read `subscription_lag()`.
+-- Metrics, alerts, pages and `hooksctl doctor` all read `subscription_lag()`. A subscription's
+-- *cursor* is its position in its source's events. The *head* of an ordering key is the delivery
+-- whose turn it is (ordering.sql).
 
 -- When the first event after a sequence arrived, or null if there is none. Erased events do not
 -- count. If the partition of a past day is locked, for example by `vacuum full`, this returns the
@@ -60,9 +62,9 @@ end
 $$;
 
 -- When a failing delivery last stopped blocking an ordering key of the subscription, which then
--- gets time to catch up before it counts as lagging. That is when its `retrying` incident ended or,
--- while the incident is still open, when the failing delivery that the incident refers to was
--- completed.
+-- gets time to catch up before it counts as lagging. That is when its `retrying` incident (a
+-- problem that the inspector tracks) ended or, while the incident is still open, when the failing
+-- delivery that the incident refers to was completed.
 create or replace function hooks_relay.keys_freed_at(of_id text)
     returns timestamptz
     language sql stable as $$

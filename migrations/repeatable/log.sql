@@ -1,9 +1,9 @@
 -- The event log: sequence numbers, partitions, duplicates and counts.
 --
 -- The *head* of a source is its newest sequence. After a restore or the promotion of a standby,
--- `raise_heads()` raises all heads to at least the *floor* in `log_state`, a number that is higher
--- than any that the lost events may have had (ADR 17). The floor is 0 until the heads are first
--- raised.
+-- `raise_heads()` raises all heads to at least the *floor* in the single row of `log_state`, a
+-- number that is higher than any that the lost events may have had (ADR 17). The floor is 0 until
+-- the heads are first raised. `sequence_gaps` records the skipped numbers.
 
 -- Sequence numbers --------------------------------------------------------------------------------
 
@@ -151,9 +151,9 @@ create or replace function hooks_relay.log_version()
         end
 $$;
 
--- Raises the number of a new replay to at least the current time in microseconds. Subscribe reads
--- only the replays after the last number that it has seen, so it would miss new replays if a
--- promotion or a restore set the numbers back.
+-- Raises the number of a new replay to listeners (the counter `replay_head`) to at least the
+-- current time in microseconds. Subscribe reads only the replays after the last number that it has
+-- seen, so it would miss new replays if a promotion or a restore set the numbers back.
 create or replace function hooks_relay.keep_replay_numbers_rising()
     returns trigger
     language plpgsql as $$

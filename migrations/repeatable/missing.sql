@@ -46,7 +46,8 @@ after update of provider_requests on hooks_relay.source_rejections
 for each row when (new.provider_requests >= 3)
 execute function hooks_relay.record_rejected_period();
 
--- Records a promotion or a restore, once. Call this before the heads are raised.
+-- Records a promotion or a restore, once. Call this before the heads (each source's newest
+-- sequence) are raised, as log.sql describes.
 create or replace function hooks_relay.record_log_change()
     returns void
     language plpgsql as $$

@@ -17,7 +17,8 @@
 -- Replacing (invariant "the newest event wins", ADR 51) -------------------------------------------
 
 -- Marks a key as changed for the next claim, unless it is marked already. The caller has locked the
--- cursor row, so no claim can remove the existing mark in the meantime.
+-- cursor row (the subscription's status in `subscription_cursors`), so no claim can remove the
+-- existing mark in the meantime.
 create or replace function hooks_relay.mark_key_changed_once(of_id text, of_key uuid)
     returns void
     language plpgsql set enable_seqscan = off set enable_bitmapscan = off as $$

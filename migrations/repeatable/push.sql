@@ -1,6 +1,6 @@
 -- The views through which push-workers read subscriptions and deliveries, and the functions that
 -- react to edited subscriptions, failed deliveries and duplicates. services/push-worker/README.md
--- states the invariants.
+-- states the invariants. A subscription's *cursor row* is its status in `subscription_cursors`.
 
 -- Subscriptions -----------------------------------------------------------------------------------
 
@@ -60,9 +60,9 @@ from hooks_relay.subscriptions subscription
 left join hooks_relay.sources source_row on source_row.name = subscription.source
 left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
 -- After a source's secret is rotated, workers get no secrets for renewing signatures until ingest
--- has stored the new one in `for_renewal`, and so they wait. In case no ingest is running, they get
--- the old secrets again after 30 seconds, well before they stop waiting (`HAND_OVER` in the worker,
--- a minute after `updated_at`).
+-- has stored the new one in `for_renewal` (the workers' copy), and so they wait. In case no ingest
+-- is running, they get the old secrets again after 30 seconds, well before they stop waiting
+-- (`HAND_OVER` in the worker, a minute after `updated_at`).
 cross join lateral (
     select coalesce(
         secrets.rotated_at
@@ -488,7 +488,8 @@ $$;
 -- Anyone can resend a captured request, so an event is sent again at most once a minute and ten
 -- times a day, and not within ten seconds of its arrival. An erased event is never sent again.
 --
--- Locks cursor rows, deliveries and `replay_head`, in that order.
+-- Locks cursor rows, deliveries and `replay_head` (the counter of replays to listeners), in that
+-- order.
 create or replace function hooks_relay.record_duplicate(
     source_name text, event_sequence bigint, provider text
 ) returns bool

@@ -21,8 +21,8 @@ where source_row.verifier is not null;
 
 -- Revisions and versions --------------------------------------------------------------------------
 
--- Counts a change of the managed sources, and notifies the services. Updates and deletions call
--- this before their statement, so that they lock the revision before any row.
+-- Counts a change of the managed sources in `source_revision`, and notifies the services. Updates
+-- and deletions call this before their statement, so that they lock the revision before any row.
 create or replace function hooks_relay.raise_source_revision()
     returns trigger
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -289,10 +289,10 @@ revoke execute on function hooks_relay.erase_source_secrets from public;
 
 -- Samples -----------------------------------------------------------------------------------------
 
--- The head of each source, both with and without *samples*: the events of `hooksctl send`, and
--- events that ingest has fetched from the provider's API. We sign samples ourselves, so they don't
--- prove that the provider's webhooks work. To check that they work, read `provider_sequence` and
--- `provider_received_at`, which ignore samples.
+-- The head (newest sequence) of each source, both with and without *samples*: the events of
+-- `hooksctl send`, and events that ingest has fetched from the provider's API. We sign samples
+-- ourselves, so they don't prove that the provider's webhooks work. To check that they work, read
+-- `provider_sequence` and `provider_received_at`, which ignore samples.
 --
 -- Only storing a sample writes the columns `…_without_samples`. If an event has followed the last
 -- sample, it is the provider's, so the ordinary head applies.

@@ -189,7 +189,7 @@ impl AttemptPrinter {
             return;
         }
 
-        let is_signature = Locations::default().is_weak_header(name.as_bytes());
+        let is_signature = Locations::default().is_weak_signature_header(name.as_bytes());
         let name = printable(name);
         if is_signature {
             let text = format!(

@@ -50,7 +50,7 @@ impl Ingest {
         // Until its body has arrived, the request can be dropped to make room for others, like an
         // unverified webhook. Otherwise a client with one token could take all connections with
         // uploads that never end.
-        let sender = remote::accountable(self.sender(request), &self.trusted_proxies);
+        let sender = remote::address_for_limits(self.sender(request), &self.trusted_proxies);
         let (mut memory, abort) = self.budget.register(sender);
         let reading = body::read(
             &mut payload,

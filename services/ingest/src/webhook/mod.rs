@@ -171,7 +171,7 @@ impl Ingest {
     ) -> Result<ReceivedRequest, IngestError> {
         let source = request.source;
         let sender = self.sender(request.http);
-        let accountable_sender = remote::accountable(sender, &self.trusted_proxies);
+        let accountable_sender = remote::address_for_limits(sender, &self.trusted_proxies);
         let (mut memory, abort) = self.budget.register(accountable_sender);
 
         let receiving = async {

@@ -1,5 +1,6 @@
 // Refreshes the counts and the histogram above the list of events. In the tabs Failures and
-// Waiting, which have no live stream, it also refreshes the rows.
+// Waiting, which have no live stream, it also refreshes the rows. A *part* is an element with an
+// id: `part` requires it to exist, and `findPart` does not.
 import { all, find, findPart, part } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { markOpenRow, replace, rowLinks } from "./list.js";
@@ -9,8 +10,8 @@ import { onReplaced } from "./parts.js";
 import { updateResult } from "./rows.js";
 
 const COUNTS_EVERY_MS = 15_000;
-// While the page waits for results, as after a retry, it is *in a hurry* for its first minute and
-// refreshes this often.
+// While the page waits for delivery results, for example after a retry, it refreshes this often
+// during its first minute.
 const RESULTS_EVERY_MS = 1000;
 const RESULTS_FOR_MS = 60_000;
 
@@ -26,14 +27,14 @@ const hasFocus = (id) => findPart(id)?.contains(document.activeElement);
 
 // Rows must not move under somebody who works with them.
 function isListInUse() {
-  // A click also leaves the focus in the list, but only keyboard users would miss it.
+  // Only keyboard focus counts, although a click also leaves the focus in the list.
   if (part("list").querySelector(":focus-visible")) return true;
   if (rowLinks().length === 0) return false;
 
-  const isTouched = find(document, ".row > :checked, #deliveries:hover, #causes:hover");
+  const isCheckedOrHovered = find(document, ".row > :checked, #deliveries:hover, #causes:hover");
   // On a phone, the whole page scrolls.
   const isScrolled = part("rows").scrollTop > 0 || window.scrollY > 0;
-  return Boolean(isTouched || findPart("event")) || isScrolled;
+  return Boolean(isCheckedOrHovered || findPart("event")) || isScrolled;
 }
 
 /**
@@ -46,7 +47,7 @@ function contentsOf(page) {
 }
 
 /**
- * Updates the results of the rows that stay in place, and offers to load what else has changed.
+ * Updates the results in place, and shows `#live-more` if the set of rows or the total has changed.
  * @param {Document} page
  */
 function updateInPlace(page) {
@@ -101,7 +102,7 @@ function loadDeferredCounts() {
 }
 
 const awaitsResults = () => Boolean(find(part("list"), "[data-awaited]"));
-const isInHurry = () => awaitsResults() && Date.now() - openedAt < RESULTS_FOR_MS;
+const isPollingFast = () => awaitsResults() && Date.now() - openedAt < RESULTS_FOR_MS;
 
 function isLive() {
   const state = findPart("live-state")?.ariaPressed;
@@ -113,17 +114,17 @@ function isLive() {
 }
 
 function refreshAtUsualPace() {
-  if (isLive() && !isInHurry()) refreshCounts();
+  if (isLive() && !isPollingFast()) refreshCounts();
 }
 
-function refreshInHurry() {
-  if (isLive() && isInHurry() && openRequests === 0) refreshCounts();
+function refreshAtFastPace() {
+  if (isLive() && isPollingFast() && openRequests === 0) refreshCounts();
 }
 
 if (findPart("list")) {
   loadDeferredCounts();
   window.setInterval(refreshAtUsualPace, COUNTS_EVERY_MS);
-  window.setInterval(refreshInHurry, RESULTS_EVERY_MS);
+  window.setInterval(refreshAtFastPace, RESULTS_EVERY_MS);
   onReplaced(({ id }) => {
     if (id !== "list") return;
 

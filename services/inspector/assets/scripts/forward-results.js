@@ -10,7 +10,7 @@ const RESULTS_EVERY_MS = 1000;
 const IDLE_EVERY_MS = 5000;
 // The server's limit for one request.
 const MAX_EVENTS = 64;
-// The results of events that have no delivery.
+// Selects the result element of an event that has no delivery, so was only forwarded or stored.
 const WITHOUT_DELIVERY = ".result:is(.local, .stored)";
 
 let isSignedOut = false;
@@ -24,7 +24,7 @@ function isInView(element) {
 }
 
 /** @param {import("./load.js").Failure} failure */
-function markStale({ kind, reason }) {
+function handleFailure({ kind, reason }) {
   isSignedOut = kind === "signed-out";
   if (showsResults())
     showFailure("forward-results", `Your laptop's results could not be updated. ${reason}`);
@@ -44,7 +44,7 @@ async function refresh() {
   const page = await loadPage(url, {
     expectedId: "forward-results",
     isBackground: true,
-    onFailure: markStale,
+    onFailure: handleFailure,
   });
   if (!page) return;
 

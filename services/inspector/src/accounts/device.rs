@@ -252,7 +252,7 @@ async fn confirm_identity(state: &AppState, user: &User, password: &str) -> Resu
     }
 
     let hash = credentials.as_ref().map(|row| row.password_hash.as_str());
-    if hash == Some(password::NONE) {
+    if hash == Some(password::NO_PASSWORD_HASH) {
         return Err(Error::conflict(
             ErrorCode::NoPassword,
             "this account has no password; set one under Account first",

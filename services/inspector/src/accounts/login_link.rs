@@ -18,7 +18,7 @@ use uuid::Uuid;
 /// The sign-in links that `hooksctl dev` has issued. Fails if this request may not use them.
 fn links<'a>(state: &'a AppState, incoming: &IncomingRequest) -> Result<&'a SignInLinks, Error> {
     let dev = state.dev.as_ref().ok_or(Error::NotFound("page"))?;
-    password::expect_enabled(&state.config)?;
+    password::require_enabled(&state.config)?;
 
     if !incoming.direct {
         return Err(Error::Forbidden(
@@ -74,7 +74,7 @@ async fn administrator(db: &Connection, incoming: &IncomingRequest) -> Result<Us
 
 async fn create_administrator(db: &Connection, incoming: &IncomingRequest) -> Result<(), Error> {
     let user = store::users::new_user("developer@localhost", "Developer", Role::Admin, &[]);
-    if !store::users::create(db, &user, password::NONE).await? {
+    if !store::users::create(db, &user, password::NO_PASSWORD_HASH).await? {
         // Another link has created the account in the meantime.
         return Ok(());
     }

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 /// the queue would grow for as long as an attack lasts.
 const MAX_WAIT: Duration = Duration::from_secs(30);
 /// The stored hash of an account without a password. No password matches it.
-pub const NONE: &str = "!";
+pub const NO_PASSWORD_HASH: &str = "!";
 const MIN_CHARS: usize = 12;
 const MAX_BYTES: usize = 256;
 /// A password must not contain the part of the email address before the `@`, unless that part is
@@ -95,7 +95,9 @@ impl Hasher {
         stored_hash: Option<&str>,
     ) -> Result<bool, Error> {
         let password = password.to_owned();
-        let stored_hash = stored_hash.filter(|hash| *hash != NONE).map(str::to_owned);
+        let stored_hash = stored_hash
+            .filter(|hash| *hash != NO_PASSWORD_HASH)
+            .map(str::to_owned);
 
         self.off_thread(requester, move || {
             verify_blocking(&password, stored_hash.as_deref())
@@ -129,7 +131,7 @@ impl Hasher {
 }
 
 /// Fails if single sign-on is the only way to sign in.
-pub fn expect_enabled(config: &InspectorConfig) -> Result<(), Error> {
+pub fn require_enabled(config: &InspectorConfig) -> Result<(), Error> {
     if config.inspector.requires_oidc() {
         return Err(Error::Forbidden(
             "single sign-on is required, so passwords and sign-in links are disabled",
@@ -184,7 +186,7 @@ mod tests {
         assert!(accepts(&hasher, "correct horse battery", Some(&hash)).await);
         assert!(!accepts(&hasher, "wrong horse battery", Some(&hash)).await);
         assert!(!accepts(&hasher, "nobody has this", None).await);
-        assert!(!accepts(&hasher, NONE, Some(NONE)).await);
+        assert!(!accepts(&hasher, NO_PASSWORD_HASH, Some(NO_PASSWORD_HASH)).await);
     }
 
     #[tokio::test]

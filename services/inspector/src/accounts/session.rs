@@ -2,7 +2,7 @@
 //! Every sign-in creates a new session and ends the browser's previous session, which prevents
 //! session fixation.
 
-use super::password::{Requester, expect_enabled};
+use super::password::{Requester, require_enabled};
 use super::rate_limit::{
     self, LOGIN_ACCOUNT, LOGIN_ADDRESS, LOGIN_BROWSER, LOGIN_BROWSER_FAILURES, RateLimit,
 };
@@ -171,7 +171,7 @@ pub(crate) async fn sign_in(
         return Err(error);
     }
 
-    if let Err(error) = expect_enabled(&state.config) {
+    if let Err(error) = require_enabled(&state.config) {
         record_rejection(&db, incoming, &account, "oidc_required").await?;
         return Err(error);
     }

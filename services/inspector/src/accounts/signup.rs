@@ -63,7 +63,7 @@ pub(crate) async fn sign_up(
     incoming: &IncomingRequest,
     signup: &Signup<'_>,
 ) -> Result<User, Error> {
-    password::expect_enabled(&state.config)?;
+    password::require_enabled(&state.config)?;
     let signup = signup.validate()?;
 
     let db = state.connection().await?;
@@ -94,7 +94,9 @@ pub(crate) async fn sign_up(
     transaction(&db, async {
         // Check again under the lock, because another sign-up may have used the invite meanwhile.
         let invite = require_usable(store::invites::lock(&db, invite.id).await?)?;
-        let user = join(&db, incoming, &invite, signup.email, signup.name, &hash).await?;
+        let user =
+            create_user_from_invite(&db, incoming, &invite, signup.email, signup.name, &hash)
+                .await?;
         user.ok_or_else(|| {
             Error::conflict(
                 ErrorCode::EmailInUse,
@@ -107,7 +109,7 @@ pub(crate) async fn sign_up(
 
 /// Creates a user from an invite that this transaction has locked. None if the email address is
 /// taken.
-pub(super) async fn join(
+pub(super) async fn create_user_from_invite(
     db: &Connection,
     incoming: &IncomingRequest,
     invite: &InviteState,

@@ -164,7 +164,7 @@ pub(crate) async fn reset_password(
     id: Uuid,
     new_password: &str,
 ) -> Result<(), Error> {
-    password::expect_enabled(&context.state.config)?;
+    password::require_enabled(&context.state.config)?;
 
     let db = context.connection().await?;
     let user = require(&db, id).await?;
@@ -219,7 +219,7 @@ pub(crate) async fn confirm_password(
     current_password: &str,
     action: AuditAction,
 ) -> Result<User, Error> {
-    password::expect_enabled(&context.state.config)?;
+    password::require_enabled(&context.state.config)?;
     let user = context.user()?.clone();
 
     let db = context.connection().await?;
@@ -234,7 +234,7 @@ pub(crate) async fn confirm_password(
     drop(db);
 
     let hash = credentials.as_ref().map(|row| row.password_hash.as_str());
-    if hash == Some(password::NONE) {
+    if hash == Some(password::NO_PASSWORD_HASH) {
         return Ok(user);
     }
 

@@ -83,7 +83,7 @@ impl FormErrors {
     }
 
     /// Puts the errors that no field has taken above the form, and lists the invalid fields.
-    pub fn above(&self, form: Markup) -> Markup {
+    pub fn render_above(&self, form: Markup) -> Markup {
         let Some(note) = &self.note else {
             return form;
         };
@@ -147,7 +147,7 @@ mod tests {
         assert!(field.0.contains("Rate must be a number."));
         assert!(!field.0.contains("is unknown"));
 
-        let page = errors.above(field).into_string();
+        let page = errors.render_above(field).into_string();
         assert_eq!(page.matches("must be a number").count(), 1);
         assert!(page.contains("is unknown"), "{page}");
     }

@@ -68,7 +68,7 @@ pub fn page_with(
     actions: Markup,
     content: Markup,
 ) -> Response {
-    let inside = html! { (head(title, actions)) (notice(context)) (content) };
+    let inside = html! { (title_row(title, actions)) (notice(context)) (content) };
     let page = with_navigation(&context.caller, &context.incoming.path, title, inside);
     Response::html(200, page)
 }
@@ -92,7 +92,7 @@ pub fn detail_with(
     actions: Markup,
     content: Markup,
 ) -> Response {
-    let inside = html! { (crumb(list)) (head(title, actions)) (notice(context)) (content) };
+    let inside = html! { (crumb(list)) (title_row(title, actions)) (notice(context)) (content) };
 
     let title = format!("{title} · {}", list.0);
     let page = with_navigation(&context.caller, &context.incoming.path, &title, inside);
@@ -111,7 +111,7 @@ pub fn full_page(context: &RequestContext, title: &str, main: Markup) -> Respons
 }
 
 /// A title with links or buttons beside it.
-pub fn head(title: &str, actions: Markup) -> Markup {
+pub fn title_row(title: &str, actions: Markup) -> Markup {
     html! { div.head { h1 { (title) } div.buttons { (actions) } } }
 }
 
@@ -250,7 +250,7 @@ pub fn error_page(incoming: &IncomingRequest, caller: &Caller, error: &Error) ->
         return anonymous_page(error.status(), title, content);
     }
 
-    let inside = html! { (head(title, html! {})) (content) };
+    let inside = html! { (title_row(title, html! {})) (content) };
     let page = with_navigation(caller, &incoming.path, title, inside);
     Response::html(error.status(), page)
 }
@@ -309,8 +309,8 @@ pub fn notice(context: &RequestContext) -> Markup {
 
     let text = bulk_notice(context, done).or_else(|| plain_notice(done).map(str::to_owned));
     // A retry or a replay can still fail, so its notice is not green.
-    let has_ended = !matches!(done, "retried" | "replayed" | "left_alone");
-    html! { @if let Some(text) = text { p.note.good[has_ended] role="status" { (text) } } }
+    let is_final_success = !matches!(done, "retried" | "replayed" | "left_alone");
+    html! { @if let Some(text) = text { p.note.good[is_final_success] role="status" { (text) } } }
 }
 
 /// The notice after a bulk cancellation. The query parameter `n` is the number of deliveries.

@@ -20,7 +20,8 @@ const EXPECTED: &str = "must be a duration from 1s to 1h, such as 45s or 1500ms"
 /// The part of the lease that stays free for claiming a delivery and preparing its request.
 const PREPARATION: Duration = Duration::from_secs(5);
 
-/// A signature is short-lived if the provider's SDK accepts it for no longer than Paddle's does.
+/// A signature is short-lived if the provider's SDK accepts it for at most this long, as the SDK of
+/// the payment provider Paddle does.
 const SHORT_LIFETIME: Duration = Duration::from_secs(5);
 /// The timeout for short-lived signatures. Of their five seconds, one is lost because timestamps
 /// are rounded down, and one is kept as a margin for clock skew.
@@ -163,7 +164,8 @@ impl ShortLivedSignature {
         (limits.attempt_timeout > SHORT_TIMEOUT.0).then_some(SHORT_TIMEOUT)
     }
 
-    /// Says why the timeout should be short, and when it is safe to raise it, without a full stop.
+    /// Says why the timeout should be short, and when it is safe to raise it. The text has no final
+    /// full stop.
     pub fn explanation(self) -> String {
         format!(
             "The provider's SDK rejects a signature after {} seconds, and some handlers then respond \

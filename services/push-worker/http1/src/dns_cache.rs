@@ -26,7 +26,8 @@ const KEEP_FALLBACK: Duration = Duration::from_secs(60);
 /// How long to wait for a lookup before using the last known addresses (RFC 8767, section 5).
 const FALLBACK_DELAY: Duration = Duration::from_millis(1800);
 
-/// A resolver with a cache. It stores unchecked addresses, so a changed policy applies at once.
+/// A resolver with a cache. It stores addresses before the SSRF check in `destination`, so a change
+/// to the allowed addresses applies at once.
 #[derive(derive_more::Debug)]
 pub struct DnsCache {
     #[debug(skip)]
@@ -183,7 +184,7 @@ mod tests {
         Silence,
     }
 
-    /// Replies in turn, and panics at one lookup too many.
+    /// Returns the replies in order, and panics when none is left.
     struct Server(Mutex<VecDeque<Reply>>);
 
     impl Resolver for Server {

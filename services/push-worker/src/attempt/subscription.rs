@@ -15,8 +15,8 @@ use hooks_verify::Locations;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A subscription, ready for sending. Each claim checks its version, so that every attempt uses the
-/// current URL and secrets.
+/// A subscription, ready for sending. Each claim checks the subscription's version, so that every
+/// attempt uses the current URL and secrets.
 #[derive(Debug)]
 pub struct PreparedSubscription {
     pub id: SubscriptionId,
@@ -100,6 +100,7 @@ fn request_template(
     keyring: &Keyring,
     sources: &SourcesSnapshot,
 ) -> Result<RequestTemplate, FieldError> {
+    // Where the source's requests have credentials and signed headers.
     let mut locations = Locations {
         credentials: stored.credentials.clone(),
         scheme_headers: stored.scheme_headers.clone(),

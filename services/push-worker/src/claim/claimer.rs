@@ -125,7 +125,7 @@ impl Claimer {
         }
         self.state.isolation.report(&connection).await;
 
-        connection.replan_after(claim_duration).await;
+        connection.replan_if_slow(claim_duration).await;
         self.state.backoff.reset();
         self.state.last_success = Some(began);
 

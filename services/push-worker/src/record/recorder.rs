@@ -260,7 +260,7 @@ impl Recorder {
             let began = Instant::now();
             match store::record(&connection, protocol, &worker, records, &mut receipts).await {
                 Ok(()) => {
-                    connection.replan_after(began.elapsed()).await;
+                    connection.replan_if_slow(began.elapsed()).await;
                     self.backoff.reset();
                     return Some(receipts);
                 }

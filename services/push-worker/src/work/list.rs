@@ -39,7 +39,7 @@ struct WorkItems {
     sources: HashSet<String>,
     /// For each subscription, the earliest time at which a claim should look at it.
     subscriptions: HashMap<SubscriptionId, Instant>,
-    /// The subscriptions that have more to send when one of their requests has ended.
+    /// The subscriptions that can send more once one of their requests ends.
     awaiting_result: HashSet<SubscriptionId>,
     /// The subscriptions for which a request has ended since the last claim began.
     with_new_result: HashSet<SubscriptionId>,

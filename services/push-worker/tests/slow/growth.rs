@@ -234,7 +234,7 @@ async fn slow_claims_are_planned_again_but_not_each_time() {
     let discarded = proxy.count(At::statement("discard").always());
     let slow = async || {
         connection
-            .replan_after(std::time::Duration::from_secs(1))
+            .replan_if_slow(std::time::Duration::from_secs(1))
             .await;
         discarded.fired()
     };

@@ -22,7 +22,7 @@ const LEFT_OUT_PER_YIELD: u64 = 64;
 pub enum Audience {
     /// The event comes from the feed, so the filters of all listeners are checked together.
     AllListeners,
-    /// The event is in this listener's own page.
+    /// The event was read from the database to backfill this listener alone.
     ThisListener,
 }
 
@@ -109,7 +109,8 @@ impl ListenerFilter {
         }
     }
 
-    /// Forgets the events that were left out, because a message moves the client's cursor too.
+    /// Forgets the events that were left out, because sending an event also moves the client's
+    /// cursor past them.
     pub fn clear_left_out(&mut self) {
         self.left_out = MissedEvents::default();
     }

@@ -214,7 +214,7 @@ impl Connection {
     ///
     /// This is for statements that are planned only once. A plan that was made while a table was
     /// almost empty may scan the whole table, which becomes slow as the table grows.
-    pub async fn replan_after(&self, elapsed: Duration) {
+    pub async fn replan_if_slow(&self, elapsed: Duration) {
         let replanned_at = *self.replanned_at.lock();
         let has_recent_plans = replanned_at.is_some_and(|at| at.elapsed() < REPLAN_INTERVAL);
         if has_recent_plans || elapsed <= SLOW_STATEMENT {
@@ -316,15 +316,17 @@ impl Connection {
 
     /// Whether the connection is closed, or must not be used again.
     pub fn is_broken(&self) -> bool {
-        self.broken.load(Ordering::Relaxed) || self.client.is_closed() || self.was_given_up()
+        self.broken.load(Ordering::Relaxed)
+            || self.client.is_closed()
+            || self.was_closed_by_watchdog()
     }
 
     /// Whether the connection was closed because the server did not respond.
-    pub fn was_given_up(&self) -> bool {
+    pub fn was_closed_by_watchdog(&self) -> bool {
         self.watchdog.has_given_up()
     }
 
-    /// Whether an idle connection is worth using again. If the watchdog has given up another
+    /// Whether an idle connection is worth using again. If the watchdog has closed another
     /// connection to the database, this connection is probably dead too, and reconnecting is
     /// quicker than finding out.
     pub(super) fn is_reusable(&self) -> bool {

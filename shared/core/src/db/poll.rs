@@ -40,7 +40,7 @@ impl Connection {
         .await;
 
         // Do this even after a failure, because a bad plan may have caused a timeout.
-        self.replan_after(started_at.elapsed()).await;
+        self.replan_if_slow(started_at.elapsed()).await;
 
         begun?;
         let rows = rows?;

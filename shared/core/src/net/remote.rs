@@ -54,7 +54,7 @@ pub fn sender<'a>(
 
 /// The address that per-sender limits count a request against. None for a trusted proxy, because
 /// many senders share its address.
-pub fn accountable(sender: Option<IpAddr>, trusted: &[IpNet]) -> Option<IpAddr> {
+pub fn address_for_limits(sender: Option<IpAddr>, trusted: &[IpNet]) -> Option<IpAddr> {
     let sender = sender?.to_canonical();
     if trusted.iter().any(|net| net.contains(&sender)) {
         return None;

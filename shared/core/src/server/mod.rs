@@ -331,7 +331,7 @@ impl Port {
             self.budget.displace_one();
         }
 
-        let peer = remote::accountable(peer, &self.trusted_proxies.read());
+        let peer = remote::address_for_limits(peer, &self.trusted_proxies.read());
         Connection::new(socket, peer, self.budget.clone())
     }
 }
@@ -352,7 +352,7 @@ pub fn sender(request: &HttpRequest, trusted_proxies: &[IpNet]) -> Option<IpAddr
 fn charge_to_sender(request: &ServiceRequest, trusted_proxies: &[IpNet]) {
     if let Some(connection) = request.conn_data::<Connection>() {
         let sender = sender(request.request(), trusted_proxies);
-        connection.charge_to(remote::accountable(sender, trusted_proxies));
+        connection.charge_to(remote::address_for_limits(sender, trusted_proxies));
     }
 }
 

@@ -5,13 +5,13 @@ use super::MASK;
 use crate::request::form;
 use memchr::memmem;
 
-/// Masks values in a query or a form body. `hides` gets each decoded name, and says whether to mask
-/// its value.
-pub(super) fn pairs(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
+/// Masks values in a query or a form body. `should_mask` gets each decoded name, and says whether
+/// to mask its value.
+pub(super) fn pairs(text: &[u8], should_mask: impl Fn(&str) -> bool) -> Vec<u8> {
     let mut masked = Vec::with_capacity(text.len() + 1);
     for pair in text.split(|b| *b == b'&') {
         match pair.iter().position(|b| *b == b'=') {
-            Some(at) if hides(&String::from_utf8_lossy(&form::decode(&pair[..at]))) => {
+            Some(at) if should_mask(&String::from_utf8_lossy(&form::decode(&pair[..at]))) => {
                 masked.extend([&pair[..=at], MASK.as_bytes()].concat());
             }
             _ => masked.extend_from_slice(pair),
@@ -24,8 +24,12 @@ pub(super) fn pairs(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
     masked
 }
 
-/// Masks the fields of a multipart form that `hides` selects by name.
-pub(super) fn multipart(text: &[u8], delimiter: &str, hides: impl Fn(&str) -> bool) -> Vec<u8> {
+/// Masks the fields of a multipart form that `should_mask` selects by name.
+pub(super) fn multipart(
+    text: &[u8],
+    delimiter: &str,
+    should_mask: impl Fn(&str) -> bool,
+) -> Vec<u8> {
     // The first delimiter needs no line break before it.
     let opening = delimiter.trim_start().as_bytes();
     let Some(start) = memmem::find(text, opening) else {
@@ -38,7 +42,7 @@ pub(super) fn multipart(text: &[u8], delimiter: &str, hides: impl Fn(&str) -> bo
     let mut part_start = 0;
     for part_end in memmem::find_iter(parts, delimiter).chain([parts.len()]) {
         if let Some((name, value)) = form::field(&parts[part_start..part_end])
-            && hides(&name)
+            && should_mask(&name)
             && !value.is_empty()
         {
             masked.extend_from_slice(&parts[copied_until..part_end - value.len()]);
@@ -52,8 +56,8 @@ pub(super) fn multipart(text: &[u8], delimiter: &str, hides: impl Fn(&str) -> bo
     masked
 }
 
-/// Masks all values under the names that `hides` selects, at any depth of a JSON text.
-pub(super) fn json(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
+/// Masks all values under the names that `should_mask` selects, at any depth of a JSON text.
+pub(super) fn json(text: &[u8], should_mask: impl Fn(&str) -> bool) -> Vec<u8> {
     let mut masker = JsonMasker {
         rest: text,
         out: Vec::with_capacity(text.len()),
@@ -62,7 +66,7 @@ pub(super) fn json(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
         hidden_depth: None,
     };
 
-    while masker.step(&hides) {}
+    while masker.step(&should_mask) {}
     masker.out
 }
 
@@ -79,13 +83,13 @@ struct JsonMasker<'t> {
 
 impl JsonMasker<'_> {
     /// Processes one token. Returns false at the end.
-    fn step(&mut self, hides: &impl Fn(&str) -> bool) -> bool {
+    fn step(&mut self, should_mask: &impl Fn(&str) -> bool) -> bool {
         let Some(first) = self.rest.first() else {
             return false;
         };
 
         match first {
-            b'"' => self.string(hides),
+            b'"' => self.string(should_mask),
             b'{' | b'[' => {
                 if std::mem::take(&mut self.hides_next_value) && self.hidden_depth.is_none() {
                     self.hidden_depth = Some(self.depth);
@@ -113,7 +117,7 @@ impl JsonMasker<'_> {
     }
 
     /// Processes a string, which is a member's name if a colon follows it.
-    fn string(&mut self, hides: &impl Fn(&str) -> bool) {
+    fn string(&mut self, should_mask: &impl Fn(&str) -> bool) {
         let Some(length) = string_length(self.rest) else {
             // The text was cut off inside the string, so the mask gets no closing quote either.
             return self.value(self.rest.len(), b"\"***");
@@ -125,7 +129,7 @@ impl JsonMasker<'_> {
         }
 
         let name: Option<String> = serde_json::from_slice(&self.rest[..length]).ok();
-        self.hides_next_value = name.is_some_and(|name| hides(&name));
+        self.hides_next_value = name.is_some_and(|name| should_mask(&name));
         self.copy(length);
     }
 

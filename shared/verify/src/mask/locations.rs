@@ -189,7 +189,7 @@ impl Locations {
     /// credential.
     pub fn hides_header(&self, name: &[u8]) -> bool {
         self.is_credential_header(name)
-            || self.is_weak_header(name)
+            || self.is_weak_signature_header(name)
             || is_sensitive_header(&String::from_utf8_lossy(name))
     }
 

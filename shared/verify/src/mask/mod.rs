@@ -164,7 +164,7 @@ fn mask_fields(request: &mut OwnedRequest, selectors: &[Selector], is_sensitive:
     };
 }
 
-fn mask_multipart_fields(request: &mut OwnedRequest, hides: impl Fn(&str) -> bool) {
+fn mask_multipart_fields(request: &mut OwnedRequest, should_mask: impl Fn(&str) -> bool) {
     let delimiter = request
         .headers
         .iter()
@@ -172,7 +172,7 @@ fn mask_multipart_fields(request: &mut OwnedRequest, hides: impl Fn(&str) -> boo
         .find_map(|(_, value)| form::delimiter(value));
 
     if let Some(delimiter) = delimiter {
-        request.body = body::multipart(&request.body, &delimiter, hides);
+        request.body = body::multipart(&request.body, &delimiter, should_mask);
     }
 }
 

@@ -18,7 +18,7 @@ impl Locations {
     /// credential and for a weak signature, which is valid for other bodies. It is also true for
     /// HTTP's credential headers, such as `Cookie`, unless the scheme reads or signs them.
     pub fn is_reusable(&self, name: &[u8], headers: &[Header]) -> bool {
-        if self.is_credential_header(name) || self.is_weak_header(name) {
+        if self.is_credential_header(name) || self.is_weak_signature_header(name) {
             return true;
         }
 

@@ -1,5 +1,5 @@
 //! What a transformation script may see of a stored request, and what its changes do to the
-//! provider's signature.
+//! provider's signature. [`Locations`] says where a request has credentials and signed headers.
 
 use super::MASK;
 use super::locations::Locations;
@@ -16,8 +16,8 @@ impl Locations {
     ) -> impl Fn(&[u8]) -> bool + Sync {
         let masked = self.mask_copies_and_proxy_secrets(target, headers);
 
-        // Look for the mask itself rather than for a changed value, because the copies in a stream
-        // message are already masked.
+        // Look for the mask itself rather than for a changed value, because `headers` may be masked
+        // already, and masking again would change nothing.
         let mut with_copies: Vec<&[u8]> = Vec::new();
         for ((name, _), (_, masked_value)) in headers.iter().zip(masked.iter()) {
             if memmem::find(masked_value, MASK.as_bytes()).is_some() {
@@ -37,8 +37,9 @@ impl Locations {
     /// the method, or a header that the scheme uses. Returns true in that case, and the caller must
     /// then not renew the signature.
     ///
-    /// `changed_headers` are the names that the script has set or removed. Headers that the script
-    /// has set are kept. A new URL breaks no signature, because providers sign the relay's URL.
+    /// `changed_headers` are the names that the script has set or removed. A signature header that
+    /// the script set itself is not removed. Changing the URL breaks no signature, because
+    /// providers sign the relay's URL.
     pub fn remove_broken_signature(
         &self,
         headers: &mut Vec<Header>,
@@ -67,7 +68,7 @@ impl Locations {
 
         // Some providers send more signatures than the scheme reads, as GitHub does with SHA-1.
         let is_read = self.scheme_headers.iter().any(|header| header == name);
-        is_read || name.contains("signature") || self.is_weak_header(name.as_bytes())
+        is_read || name.contains("signature") || self.is_weak_signature_header(name.as_bytes())
     }
 }
 

@@ -20,7 +20,7 @@ const KNOWN_HEADERS: [&str; 2] = ["paypal-transmission-sig", "x-twilio-signature
 
 impl Locations {
     /// Whether this header holds a weak signature.
-    pub fn is_weak_header(&self, name: &[u8]) -> bool {
+    pub fn is_weak_signature_header(&self, name: &[u8]) -> bool {
         KNOWN_HEADERS
             .iter()
             .any(|listed_name| is_same_name(name, listed_name))
@@ -52,7 +52,7 @@ impl Locations {
         }
 
         let masked = replace_values(&headers, |name, value| {
-            if self.is_weak_header(name) {
+            if self.is_weak_signature_header(name) {
                 return None;
             }
             Some(mask_literals(value, signatures.iter().map(Vec::as_slice)))
@@ -65,7 +65,7 @@ impl Locations {
     fn weak_signatures(&self, target: &[u8], headers: &[Header]) -> Vec<Vec<u8>> {
         let mut signatures = Vec::new();
         for (name, value) in headers {
-            if self.is_weak_header(name) {
+            if self.is_weak_signature_header(name) {
                 signatures.push(value.trim_ascii().to_vec());
             }
         }

@@ -31,7 +31,7 @@ pub enum CheckState {
 
 impl CheckState {
     /// Returns the state's name in the output of `--verbose` and `--json`.
-    pub fn word(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             CheckState::Good => "ok",
             CheckState::Advice => "tip",
@@ -111,6 +111,7 @@ impl CheckResult {
     pub fn section(&self) -> &'static str {
         match self.name {
             "config" => "Configuration",
+            // Events whose arrival time is in the future.
             "future" => "Sources",
             "last maintenance" | "retention" => "Maintenance",
             "numbers" => "Numbers",

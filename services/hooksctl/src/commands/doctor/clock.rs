@@ -9,6 +9,7 @@ use time::OffsetDateTime;
 const WARNING_SECONDS: f64 = 2.0;
 /// At this difference in seconds or more, the strictest schemes reject genuine webhooks.
 const BAD_SECONDS: f64 = 60.0;
+const DATABASE_CLOCK_CHECK: &str = "clock";
 
 /// Advice for when the database's clock was set back. That delays retries, because each retry is
 /// due at a stored time.
@@ -41,7 +42,7 @@ fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> CheckResult {
     if difference < WARNING_SECONDS {
         let result = CheckResult::good(name, detail);
         // The summary mentions only the database's clock.
-        if name == "clock" {
+        if name == DATABASE_CLOCK_CHECK {
             return result.brief("clock in step");
         }
         return result;
@@ -52,7 +53,7 @@ fn judge(name: &'static str, whose: &str, seconds_ahead: f64) -> CheckResult {
 
     let effect = "genuine webhooks are rejected as too old or from the future";
     let mut message = format!("{detail}: {effect}; {remedy}");
-    if name == "clock" && seconds_ahead < 0.0 {
+    if name == DATABASE_CLOCK_CHECK && seconds_ahead < 0.0 {
         message = format!("{message}. {STALLED_DELIVERIES}");
     }
     CheckResult::bad(name, message)

@@ -107,7 +107,7 @@ impl DoctorReport {
             ReportStyle::Json => {
                 let object = json!({
                     "check": result.name,
-                    "state": result.state.word(),
+                    "state": result.state.label(),
                     "detail": result.detail,
                 });
                 line(&object.to_string())
@@ -128,9 +128,10 @@ impl DoctorReport {
     }
 
     fn verbose(&self, result: &CheckResult) -> Result<()> {
-        let word = self
-            .paint
-            .paint(colour(result.state), &format!("{:<4}", result.state.word()));
+        let word = self.paint.paint(
+            colour(result.state),
+            &format!("{:<4}", result.state.label()),
+        );
         labelled(&format!("{word} {:<18} ", result.name), &result.detail)
     }
 

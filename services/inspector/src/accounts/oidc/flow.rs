@@ -352,7 +352,14 @@ async fn admit(
         end_other_access(context, db, &user, &request, identity).await?;
     }
     // This also connects the user to this identity, and removes their password.
-    store::oidc::record_sign_in(db, user.id, settings, &identity.subject, password::NONE).await?;
+    store::oidc::record_sign_in(
+        db,
+        user.id,
+        settings,
+        &identity.subject,
+        password::NO_PASSWORD_HASH,
+    )
+    .await?;
 
     let session_id = context.caller.session_id();
     let session = session::begin(&context.state, db, &context.incoming, session_id, user).await?;
@@ -386,7 +393,15 @@ async fn redeem_invite(
     };
 
     let name = display_name(identity, email);
-    let user = signup::join(db, &context.incoming, invite, email, name, password::NONE).await?;
+    let user = signup::create_user_from_invite(
+        db,
+        &context.incoming,
+        invite,
+        email,
+        name,
+        password::NO_PASSWORD_HASH,
+    )
+    .await?;
     let user = user.ok_or_else(email_in_use)?;
     Ok(Some(user.id))
 }

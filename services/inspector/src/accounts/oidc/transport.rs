@@ -1,4 +1,4 @@
-//! The HTTP client for all requests to the provider.
+//! The HTTP client for all requests to the OIDC provider.
 
 use super::failure::{ProviderFailure, unusable};
 use hooks_core::net::https;

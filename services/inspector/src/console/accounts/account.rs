@@ -2,7 +2,7 @@
 
 use super::tokens::{TokenList, confirm_revoke_in, create_in, form_page, table};
 use crate::accounts::api::tokens::page as read_tokens;
-use crate::accounts::password::NONE as NO_PASSWORD;
+use crate::accounts::password::NO_PASSWORD_HASH;
 use crate::accounts::store::sessions::SessionRow;
 use crate::accounts::{store, tokens, users};
 use crate::http::error::Error;
@@ -75,7 +75,7 @@ pub(super) async fn view(
     }
 
     let credentials = store::users::by_email(&db, &me.email).await?;
-    let has_password = credentials.is_some_and(|row| row.password_hash != NO_PASSWORD);
+    let has_password = credentials.is_some_and(|row| row.password_hash != NO_PASSWORD_HASH);
     let issuer = store::oidc::issuer(&db, me.id).await?;
     drop(db);
 
@@ -146,7 +146,7 @@ fn connect_form(
         @if has_password { (current_password("password", "Your password", errors)) }
         div.buttons { button { "Connect single sign-on" } }
     } };
-    errors.above(form)
+    errors.render_above(form)
 }
 
 fn password_form(context: &RequestContext, has_password: bool, error: Option<&Error>) -> Markup {
@@ -163,7 +163,7 @@ fn password_form(context: &RequestContext, has_password: bool, error: Option<&Er
             .input(errors))
         div.buttons { button { @if has_password { "Change password" } @else { "Set password" } } }
     } };
-    errors.above(form)
+    errors.render_above(form)
 }
 
 fn current_password(name: &str, label: &str, errors: &FormErrors) -> Markup {

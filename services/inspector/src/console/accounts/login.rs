@@ -302,7 +302,7 @@ fn signup_form(
         }
     };
 
-    errors.above(forms)
+    errors.render_above(forms)
 }
 
 /// Shows the form that creates an account from an invite, which posts to [`sign_up`].
@@ -410,7 +410,7 @@ fn code_form(code: &str, error: Option<&Error>) -> Markup {
             div.buttons { button.primary { "Continue" } }
         }
     };
-    errors.above(form)
+    errors.render_above(form)
 }
 
 /// Whether the caller uses single sign-on, and so has no password to confirm.
@@ -466,7 +466,7 @@ fn pairing_form(
             }
         }
     };
-    Ok(errors.above(form))
+    Ok(errors.render_above(form))
 }
 
 /// Approves or denies a pairing. If the input is rejected, shows the form again with the error.

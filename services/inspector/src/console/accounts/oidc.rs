@@ -96,5 +96,5 @@ fn email_page(email: &str, error: Option<&Error>) -> Response {
     } };
 
     let status = error.map_or(200, Error::status);
-    anonymous_page(status, "Create your account", errors.above(form))
+    anonymous_page(status, "Create your account", errors.render_above(form))
 }

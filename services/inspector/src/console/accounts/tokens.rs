@@ -223,7 +223,7 @@ pub fn form_page(
         context,
         (list.title(), list.path()),
         "New token",
-        errors.above(content),
+        errors.render_above(content),
     )
 }
 

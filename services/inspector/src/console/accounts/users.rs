@@ -200,7 +200,7 @@ fn invite_page(context: &RequestContext, values: &Pairs, error: Option<&Error>) 
             div.buttons { button.primary { "Create invite" } a.button href="/users" { "Back" } }
         }
     };
-    detail(context, LIST, "Invite a user", errors.above(content))
+    detail(context, LIST, "Invite a user", errors.render_above(content))
 }
 
 fn scopes_in(form: &Pairs) -> Vec<String> {
@@ -343,7 +343,7 @@ async fn deactivation_page(
             "They can't sign in until you reactivate them. Their sessions, tokens and open invites \
              end for good."
         },
-        error: errors.above(html! {}),
+        error: errors.render_above(html! {}),
         fields: field,
         action: format!("/users/{id}/deactivate"),
         back: "/users".to_owned(),
@@ -382,7 +382,7 @@ async fn card_with_error(
     let user = users::require(&*context.connection().await?, id).await?;
 
     let errors = &FormErrors::new(Some(&error)).rename("sources", "scopes");
-    let content = errors.above(card(context, &user, Some(&context.form()?), errors));
+    let content = errors.render_above(card(context, &user, Some(&context.form()?), errors));
     Ok(detail(context, LIST, &user.name, content).with_status(error.status()))
 }
 

@@ -8,7 +8,8 @@ use super::forward_results::VisibleResult;
 use super::forwarder;
 use crate::audit::store::entries::AuditRow;
 use crate::console::parts::outcome::{
-    full_text, offer_to_record, replaced_by, response_preview, response_text, short_response,
+    full_text, offer_to_record_responses, replaced_by, response_preview, response_text,
+    short_response,
 };
 use crate::http::RequestContext;
 use crate::push::failure_groups::text_of;
@@ -484,7 +485,7 @@ pub fn recording_offer(context: &RequestContext, data: &EventData) -> Markup {
     data.subscriptions
         .iter()
         .find(|subscription| subscription.id == detail.delivery.subscription_id)
-        .map(|subscription| offer_to_record(context, subscription))
+        .map(|subscription| offer_to_record_responses(context, subscription))
         .unwrap_or_default()
 }
 

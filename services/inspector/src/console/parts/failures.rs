@@ -16,7 +16,7 @@ use hooks_push_api::SubscriptionState;
 use maud::{Markup, Render, html};
 
 /// The maximum number of groups that a subscription's page shows. The others are collapsed.
-pub const MAX_OPEN: usize = 3;
+pub const MAX_EXPANDED_GROUPS: usize = 3;
 
 /// The page on which a [`CauseCard`] is shown.
 #[derive(Debug, Clone, Copy)]
@@ -41,7 +41,7 @@ impl Render for CauseCard<'_> {
     fn render(&self) -> Markup {
         let groups = &self.failures.groups;
         let open_count = match self.location {
-            CardLocation::Page => groups.len().min(MAX_OPEN),
+            CardLocation::Page => groups.len().min(MAX_EXPANDED_GROUPS),
             CardLocation::Workspace { .. } => groups.len(),
         };
         let (open, folded) = groups.split_at(open_count);

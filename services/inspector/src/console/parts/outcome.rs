@@ -292,7 +292,7 @@ pub fn error_block(text: Option<&str>) -> Markup {
 }
 
 /// Shows administrators a link that turns on the recording of responses, unless it is already on.
-pub fn offer_to_record(context: &RequestContext, subscription: &Subscription) -> Markup {
+pub fn offer_to_record_responses(context: &RequestContext, subscription: &Subscription) -> Markup {
     let is_recorded = subscription.settings.recorded_response_bytes > 0
         || context.state.config.push.record_error_responses;
 

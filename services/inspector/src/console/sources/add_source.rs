@@ -199,7 +199,7 @@ pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> 
         title,
         work: html! {
             (heading(title, "A source gives a provider its URL, and checks every request to it."))
-            (errors.above(content))
+            (errors.render_above(content))
         },
         effect_label: "Preview",
         effect: effect(context, values),

@@ -337,7 +337,7 @@ fn form_page(
         consequence: html! {
             "Every change needs the source's newest secret again. Earlier secrets stop working at once."
         },
-        fields: errors.above(fields(source, provider, values, errors)),
+        fields: errors.render_above(fields(source, provider, values, errors)),
         action: form_path(name),
         back: settings_path(name),
         button: Some("Save recovery".to_owned()),

@@ -81,7 +81,7 @@ fn page(
             @if options.can_generate { "Paste or generate the new secret, and then enter it at " (provider) "." }
             @else { "Create the new secret at " (provider) ", and paste it here." }
         },
-        fields: errors.above(fields),
+        fields: errors.render_above(fields),
         action: format!("{}/rotate", path(name)),
         back: settings_path(name),
         button: Some("Rotate secret".to_owned()),

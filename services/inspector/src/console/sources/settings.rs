@@ -321,7 +321,7 @@ fn page(
     }
 
     let title = format!("Settings of {name}");
-    let content = errors.above(html! { @for part in &parts { (part) } });
+    let content = errors.render_above(html! { @for part in &parts { (part) } });
     detail(context, (name, &path(name)), &title, content)
 }
 

@@ -223,7 +223,7 @@ impl<'a> SetupPage<'a> {
             }
             (notice(self.context))
             (messages)
-            div id="steps" data-fresh=[refresh] { (errors.above(task::steps(&steps))) }
+            div id="steps" data-fresh=[refresh] { (errors.render_above(task::steps(&steps))) }
             // `fresh.js` refreshes the page from this link, because the page's own URL may be the
             // target of a form.
             a id="fresh-from" href=(link) hidden {}

@@ -72,7 +72,7 @@ pub fn page(context: &RequestContext, form: &Pairs, error: Option<&Error>) -> Re
         context,
         SUBSCRIPTIONS,
         "Set up alerts",
-        errors.above(content),
+        errors.render_above(content),
     )
 }
 

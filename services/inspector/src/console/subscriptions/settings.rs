@@ -9,7 +9,7 @@ use crate::push::api::subscriptions::{change as change_settings, check, find};
 use crate::push::ordering;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::form_errors::FormErrors;
-use crate::ui::layout::{crumb, head, notice, saved_warnings};
+use crate::ui::layout::{crumb, notice, saved_warnings, title_row};
 use crate::ui::task::TaskPage;
 use crate::ui::wording::pending_count;
 use hooks_inspector_api::push::Subscription;
@@ -56,7 +56,7 @@ async fn view(
     let page = TaskPage {
         title: &format!("Settings · {}", title(subscription)),
         work: html! {
-            div { (crumb(back)) (head("Settings", Markup::default())) (notice(context)) }
+            div { (crumb(back)) (title_row("Settings", Markup::default())) (notice(context)) }
             @if let Ok(warnings) = &result { (saved_warnings(warnings)) }
             (form.fields())
             (other_actions(&path))

@@ -3,7 +3,7 @@
 use super::facts;
 use super::status::StatusPanel;
 use crate::console::parts::chart::AttemptChart;
-use crate::console::parts::failures::{CardLocation, CauseCard, MAX_OPEN};
+use crate::console::parts::failures::{CardLocation, CauseCard, MAX_EXPANDED_GROUPS};
 use crate::console::parts::newest::NewestEvents;
 use crate::console::parts::outcome;
 use crate::http::error::Error;
@@ -35,7 +35,7 @@ const NEWEST_ROWS: usize = 11;
 /// events.
 const ROWS_PER_CAUSE: usize = 4;
 /// The maximum number of blocked ordering keys that are shown at first. The others are collapsed.
-const MAX_OPEN_KEYS: usize = 5;
+const MAX_EXPANDED_KEYS: usize = 5;
 const REFRESH_SECONDS: u8 = 5;
 
 /// The title of a subscription's pages.
@@ -65,7 +65,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         AttemptChart::of_subscription(&context, &subscription.id, source, period, span.axis)
             .await?;
     let mut newest = None;
-    if groups.count() < MAX_OPEN && blocked.is_empty() {
+    if groups.count() < MAX_EXPANDED_GROUPS && blocked.is_empty() {
         let rows = NEWEST_ROWS - ROWS_PER_CAUSE * groups.count();
         newest = Some(NewestEvents::read(&context, source, Some(&subscription.id), rows).await?);
     }
@@ -92,7 +92,9 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
             section id="recent" data-fresh=(REFRESH_SECONDS) {
                 (status.failure_heading(&context))
                 (causes)
-                @if groups.has_response() { (outcome::offer_to_record(&context, &subscription)) }
+                @if groups.has_response() {
+                    (outcome::offer_to_record_responses(&context, &subscription))
+                }
                 (blocked_keys(&subscription, &blocked))
                 @if let Some(newest) = &newest { (newest.render(&context, Markup::default())) }
             }
@@ -163,7 +165,7 @@ fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
 }
 
 fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
-    let (open, folded) = keys.split_at(keys.len().min(MAX_OPEN_KEYS));
+    let (open, folded) = keys.split_at(keys.len().min(MAX_EXPANDED_KEYS));
 
     html! { @if !keys.is_empty() {
         div.head { h2 { "Blocked keys" } }

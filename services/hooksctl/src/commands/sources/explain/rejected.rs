@@ -169,7 +169,7 @@ fn verify_again(
     let locations = Locations::from_verifier(&settings.verifier);
     let has_masked_signature = headers
         .iter()
-        .any(|(name, _)| locations.is_weak_header(name.as_bytes()));
+        .any(|(name, _)| locations.is_weak_signature_header(name.as_bytes()));
     let is_whole = request.body.len() as i64 == rejected.body_bytes
         && locations.credentials.is_empty()
         && !has_masked_signature;

@@ -84,7 +84,7 @@ impl SubscriptionForm<'_> {
             (self.buttons())
         } };
 
-        html! { (destination::lost_secrets_note(entered.sent)) (errors.above(form)) }
+        html! { (destination::lost_secrets_note(entered.sent)) (errors.render_above(form)) }
     }
 
     /// Renders the right column: the preview, and the `hooksctl` command that makes these
