@@ -16,7 +16,7 @@ ARG PROFILE=dist
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \
     cargo build --profile "$PROFILE" --locked \
     && mkdir -p /out/doc \
-    && cp .github/LICENSE-* /out/doc/ \
+    && cp LICENSE-* /out/doc/ \
     && cd "target/$([ "$PROFILE" = dev ] && echo debug || echo "$PROFILE")" \
     && cp hooks-ingest hooks-subscribe hooks-push-worker hooks-inspector hooksctl /out/
 

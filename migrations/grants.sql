@@ -77,9 +77,7 @@ grant select
 grant select (id, last_used_at), update (last_used_at) on hooks_relay.tokens to PREFIX_subscribe;
 grant select on hooks_relay.token_rights to PREFIX_subscribe, PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.listeners to PREFIX_subscribe;
--- Release 1.2.0 granted the whole table. It now has tokens and targets, which subscribe must not
--- read.
-revoke select on hooks_relay.replay_requests from PREFIX_subscribe;
+-- Subscribe must not read the tokens and targets of other forwarders.
 grant select (number, source, sequence, received_at, listener_id)
     on hooks_relay.replay_requests
     to PREFIX_subscribe;

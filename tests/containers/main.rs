@@ -1,7 +1,7 @@
 //! The container suite starts the repository's compose stack in real containers and simulates
 //! failures of machines and networks. `.ci/containers` builds the images and runs the suite.
 //! Arguments select scenarios by parts of their names. The upgrade runs only if an argument starts
-//! with `upgrade`, because it needs the images of the previous release.
+//! with `upgrade`, because it needs the images of older releases.
 
 mod engine;
 mod ledger;

@@ -1,11 +1,11 @@
-# Keeps the receiver on the current image while HOOKS_TAG selects the previous build.
+# Keeps the receiver on the current image while HOOKS_TAG selects an older build.
 services:
   receiver:
     image: hooks-test-tools:${TOOLS_TAG:-dev}
   # Gives commands the scenario's script and secret.
   hooksctl:
     volumes: ["./tests/containers/upgrade:/upgrade:ro"]
-  # The variables that the previous release's configuration files use.
+  # The variables that the configuration files of 1.2.0 use.
   ingest: &variables
     environment:
       HOOKS_PUBLIC_URL: https://hooks.example.com

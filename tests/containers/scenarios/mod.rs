@@ -36,10 +36,11 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
 }
 
 const UPGRADE: &[(&str, Scenario)] = scenarios![
-    upgrade::upgrade_delivers_the_backlog_of_the_previous_release,
-    upgrade::upgrade_converts_renamed_settings_and_keeps_secrets,
-    upgrade::upgrade_keeps_the_data_of_removed_features,
-    upgrade::upgrade_needs_no_change_of_configuration,
+    upgrade::upgrade_and_rollback_under_load_lose_nothing,
+    upgrade::upgrade_from_1_2_delivers_the_backlog,
+    upgrade::upgrade_from_1_2_converts_settings_and_keeps_secrets,
+    upgrade::upgrade_from_1_2_keeps_the_data_of_removed_features,
+    upgrade::upgrade_from_1_2_needs_only_new_key_names,
 ];
 
 /// The longest come first, so that none runs alone at the end.

@@ -1,4 +1,4 @@
-# For scenarios/upgrade/backlog.rs, which adds `demo` as a managed source.
+# For the scenarios in scenarios/upgrade/, which add `demo` as a managed source.
 sources: {}
 push:
   retry:

@@ -1,4 +1,4 @@
-# For scenarios/upgrade/configurations.rs: settings that the previous release accepts, although they are unwise.
+# For scenarios/upgrade/configurations.rs: settings that 1.2.0 accepts, although they are unwise.
 # A newer release may warn of them, but must start.
 body_size_limit: 25MiB
 ingest:

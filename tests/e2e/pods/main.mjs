@@ -136,6 +136,16 @@ async function upgradeFromThePreviousChart() {
 }
 
 /** Runs `failingUpgrade` with a typo in hooks.yaml, which must neither replace a pod nor leave anything behind. */
+/** The database already has the new schema, so this checks only that Helm creates the pods again. */
+async function allPodsStopForAConversion() {
+  const before = namesOf(await servicePods());
+  await followGuide("Upgrade from 1.2.0");
+  await untilSettled({ workers: 4 });
+
+  const survivors = namesOf(await servicePods()).filter((name) => before.includes(name));
+  assert.deepEqual(survivors, []);
+}
+
 async function withTypo(failingUpgrade) {
   const pods = namesOf(await servicePods());
   const objects = await jobsAndConfigMaps();
@@ -274,6 +284,7 @@ try {
   await traffic.during(() => step(updateReplacesEveryPod));
   await traffic.during(() => step(jobEncryptsSecretsWithTheNewKey));
   await traffic.during(() => step(evictionDuringOutageLosesNothing), [200, 503]);
+  await step(allPodsStopForAConversion);
 
   assert.equal(
     Number(await sql("select count(*) from hooks_relay.events where source = 'github'")),

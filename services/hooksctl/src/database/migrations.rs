@@ -2,9 +2,8 @@
 
 use super::repeatable::{self, DEFINITIONS, HELPERS};
 use super::roles::{PasswordLookup, RoleOptions, Roles, password_variable};
-use super::{outbox, sequences, store};
+use super::{conversion, sequences, store};
 use crate::error::CommandError;
-use crate::output::printable;
 use anyhow::{Context, Result, bail};
 use hooks_core::db::{Connection, SCHEMA_VERSION, SchemaState, check_schema, describe};
 use hooks_core::secrets::secret_file;
@@ -18,6 +17,9 @@ const RELEASED: &str = include_str!("../../../../migrations/released.txt");
 
 /// Where the runner records the checksum of each applied migration.
 const HISTORY_TABLE: &str = "hooks_relay.migration_history";
+
+/// What the output calls the conversion, in place of a migration's name.
+const CONVERSION: &str = "the conversion from 1.x";
 
 /// The oldest PostgreSQL that the schema supports, as `server_version_num`.
 pub const OLDEST_SERVER: i32 = 150_000;
@@ -93,23 +95,26 @@ async fn migrate_locked(
             .map_err(readable)?;
     }
 
+    let grants = roles.as_ref().map(Roles::grants);
     let missing = missing_migrations(connection).await?;
-    if is_newer(connection).await? {
+    let version = newest_version(connection).await?;
+    if version > SCHEMA_VERSION {
+        // This build's repeatable files would undo those of the newer build.
         let warning = "the database is from a newer build, so its functions, views and grants \
             stay as they are";
         report.warnings.push(warning.to_owned());
+    } else if conversion::OLD_VERSIONS.contains(&version) {
+        let migrations = embedded_migrations()?;
+        let warning = conversion::convert(connection, version, &migrations, grants).await?;
+        report.warnings.extend(warning);
+        report.applied.push(CONVERSION.to_owned());
     } else {
-        let upgrade = Upgrade {
-            roles: roles.as_ref(),
-            needs_migrations: !missing.is_empty(),
-        };
-        let has_old_alerts = has_table(connection, "tracked_problems").await?;
-        report.applied = upgrade.apply(connection).await?;
-        if has_old_alerts {
-            report
-                .warnings
-                .extend(removed_alert_types(connection).await?);
+        report.applied = repeatable::install_helpers(connection).await?;
+        if !missing.is_empty() {
+            report.applied.extend(run_migrations(connection).await?);
         }
+        let files = repeatable::complete(connection, grants).await?;
+        report.applied.extend(files);
     }
 
     ensure_database_id(connection).await.map_err(readable)?;
@@ -119,23 +124,6 @@ async fn migrate_locked(
         .await
         .map_err(readable)?;
     Ok(report)
-}
-
-/// Names the subscriptions that could miss alerts after an upgrade from 1.x.
-async fn removed_alert_types(connection: &Connection) -> Result<Option<String>> {
-    let rows = connection.rows(query!(store::ALERT_SUBSCRIPTIONS)).await;
-    let rows = rows.map_err(readable)?;
-    if rows.is_empty() {
-        return Ok(None);
-    }
-
-    let names: Vec<String> = rows.iter().map(|row| printable(row.get("name"))).collect();
-    Ok(Some(format!(
-        "alerts such as `subscription.failing` and `source.silent` are now `problem.opened` and \
-         `problem.ended`, with the kind in `data.kind`. These subscriptions to hooks.system have a \
-         filter or a script that may depend on the old types, so check them: {}",
-        names.join(", ")
-    )))
 }
 
 /// Gives the database an id if it has none, as after a copy by logical replication (ADR 17).
@@ -148,33 +136,6 @@ async fn ensure_database_id(connection: &Connection) -> Result<(), tokio_postgre
         connection.run(query!(store::NEW_DATABASE_ID)).await?;
     }
     Ok(())
-}
-
-/// The changes that bring a database to the schema of this build.
-struct Upgrade<'a> {
-    /// `None` for an installation with a single role.
-    roles: Option<&'a Roles>,
-    needs_migrations: bool,
-}
-
-impl Upgrade<'_> {
-    /// Applies the changes, and returns the names of the applied migrations and repeatable files.
-    async fn apply(&self, connection: &mut Connection) -> Result<Vec<String>> {
-        // This comes first, because if the outbox still holds events, version 1.2.0 must drain it,
-        // which that version can't do once a migration has run.
-        if has_table(connection, "outboxes").await? {
-            outbox::remove(connection).await?;
-        }
-
-        let mut names = repeatable::install_helpers(connection).await?;
-        if self.needs_migrations {
-            names.extend(run_migrations(connection).await?);
-        }
-
-        let grants = self.roles.map(Roles::grants);
-        names.extend(repeatable::complete(connection, grants).await?);
-        Ok(names)
-    }
 }
 
 /// Runs each missing migration in its own transaction, and returns their names.
@@ -191,20 +152,14 @@ async fn run_migrations(connection: &mut Connection) -> Result<Vec<String>> {
         .collect())
 }
 
-/// Whether the database has a migration that this build does not know.
-///
-/// If so, this build must not apply its repeatable files, which would undo those of the newer
-/// build.
-async fn is_newer(connection: &Connection) -> Result<bool> {
+/// The version of the database's newest migration, or 0 if it has none.
+async fn newest_version(connection: &Connection) -> Result<i32> {
     if !has_table(connection, "schema_versions").await? {
-        return Ok(false);
+        return Ok(0);
     }
 
-    let query = "select exists (select from hooks_relay.schema_versions where version > $1)";
-    let row = connection
-        .query_one(query, &[&SCHEMA_VERSION])
-        .await
-        .map_err(readable)?;
+    let query = "select coalesce(max(version), 0) from hooks_relay.schema_versions";
+    let row = connection.query_one(query, &[]).await.map_err(readable)?;
     Ok(row.get(0))
 }
 
@@ -297,8 +252,13 @@ async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()>
 
 /// The names of the migrations and repeatable files that the database still needs.
 pub(crate) async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
+    let version = newest_version(connection).await?;
+    if conversion::OLD_VERSIONS.contains(&version) {
+        return Ok(vec![CONVERSION.to_owned()]);
+    }
+
     let mut names = missing_migrations(connection).await?;
-    if is_newer(connection).await? {
+    if version > SCHEMA_VERSION {
         return Ok(names);
     }
 
@@ -380,7 +340,7 @@ fn embedded_migrations() -> Result<Vec<Migration>> {
         .collect()
 }
 
-/// Converts the file `0001_words` to a migration with the runner's name for it, `V1__words`.
+/// Converts the file `0101_words` to a migration with the runner's name for it, `V101__words`.
 fn parse_migration(name: &str, sql: &str) -> Result<Migration> {
     let (number, words) = name
         .split_once('_')

@@ -1,7 +1,7 @@
 //! Connects to the database and explains its errors.
 
+mod conversion;
 pub mod migrations;
-mod outbox;
 mod repeatable;
 pub mod roles;
 pub mod sequences;

@@ -104,12 +104,17 @@ pub(crate) async fn complete(
     connection: &Connection,
     grants: Option<String>,
 ) -> Result<Vec<String>> {
-    let final_sql = format!(
+    apply(connection, DEFINITIONS, &final_sql(grants)).await
+}
+
+/// The statements that follow the repeatable files: the grants, and the mark that the schema is
+/// complete.
+pub fn final_sql(grants: Option<String>) -> String {
+    format!(
         "{}\nupdate hooks_relay.schema_versions set completed_at = now() where completed_at is \
          null",
         grants.unwrap_or_default()
-    );
-    apply(connection, DEFINITIONS, &final_sql).await
+    )
 }
 
 /// Runs the changed `files` and then `final_sql` in one transaction. Starts again if a lock is not
@@ -164,6 +169,15 @@ async fn try_apply(
     connection
         .batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'"))
         .await?;
+    run(connection, files).await?;
+    connection.batch_execute(final_sql).await
+}
+
+/// Runs `files` and records their checksums, in the caller's transaction.
+pub(crate) async fn run(
+    connection: &Connection,
+    files: &[RepeatableFile],
+) -> Result<(), tokio_postgres::Error> {
     for file in files {
         connection.batch_execute(file.sql).await?;
         connection
@@ -173,8 +187,7 @@ async fn try_apply(
             }))
             .await?;
     }
-
-    connection.batch_execute(final_sql).await
+    Ok(())
 }
 
 #[cfg(test)]

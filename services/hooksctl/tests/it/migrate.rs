@@ -23,7 +23,7 @@ async fn database_with_another_version_of_a_migration_is_not_migrated() {
     change_files(&db).await;
     execute(
         &db,
-        "update migration_history set checksum = '1' where version = 2",
+        "update migration_history set checksum = '1' where version = 103",
     )
     .await;
     let before = dump(&db, &[]).await;

@@ -4,6 +4,7 @@
 #[allow(dead_code, reason = "the quick tests use the rest")]
 mod support;
 
+mod conversion;
 mod debounce_example;
 mod deliveries;
 mod destinations;

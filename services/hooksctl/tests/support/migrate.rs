@@ -9,7 +9,7 @@ pub async fn empty_database() -> TestDb {
 }
 
 /// Roles exist once per server, so each database gets its own.
-fn role_prefix(db: &TestDb) -> String {
+pub fn role_prefix(db: &TestDb) -> String {
     format!("r{}", db.name())
 }
 

@@ -262,7 +262,7 @@ async fn wrong_schema_version_is_reported_with_a_fix() {
     versions("insert into schema_versions (version, oldest_build) values (9001, 1)").await;
     relay.ingest().wait_ready(TIMEOUT).await;
 
-    versions("delete from schema_versions where version > 1").await;
+    versions("delete from schema_versions where version > 101").await;
     relay
         .ingest()
         .wait_not_ready("run `hooksctl migrate`", TIMEOUT)

@@ -140,7 +140,10 @@ fn unknown_key_error(name: &str, valid_keys: &[String]) -> FieldError {
     }
 
     let valid_keys: Vec<&str> = valid_keys.iter().map(String::as_str).collect();
-    hooks_core::api::body::unknown(name, &valid_keys)
+    match hooks_core::config::rename_advice(name, &valid_keys) {
+        Some(advice) => FieldError::new(name, advice),
+        None => hooks_core::api::body::unknown(name, &valid_keys),
+    }
 }
 
 /// Returns a member unchanged, or None if its value needs a variable or a file. `source` and `url`

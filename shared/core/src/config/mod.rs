@@ -8,6 +8,7 @@
 mod managed;
 mod reader;
 mod recover;
+mod renamed;
 mod source;
 mod table;
 mod values;
@@ -16,6 +17,7 @@ mod yaml;
 pub use crate::timing::duration::parse as parse_duration;
 
 pub use recover::{RecoverSettings, RecoveryProvider};
+pub use renamed::rename_advice;
 pub use source::{DedupeWindow, ManagedState, Retention, Source, check_name};
 pub use table::{ConfigTable, resolve as resolve_variables};
 pub use values::{Env, absolute_url, size as parse_size};

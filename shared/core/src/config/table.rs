@@ -1,6 +1,7 @@
 //! Reads typed values from a mapping of the configuration. Collects all errors instead of stopping
 //! at the first, and remembers which keys were read, so that the others can be reported as unknown.
 
+use super::rename_advice;
 use super::values::{self, Env};
 use crate::FieldError;
 use crate::api::type_name;
@@ -267,13 +268,11 @@ impl<'a> ConfigTable<'a> {
             .keys()
             .filter(|key| !known_keys.contains(&key.as_str()))
         {
-            self.errors.add(
-                self.path_of(key),
-                format!(
-                    "unknown key; valid keys here: {}",
-                    list_alphabetically(&known_keys)
-                ),
-            );
+            let message = rename_advice(key, &known_keys).unwrap_or_else(|| {
+                let valid_keys = list_alphabetically(&known_keys);
+                format!("unknown key; valid keys here: {valid_keys}")
+            });
+            self.errors.add(self.path_of(key), message);
         }
     }
 }

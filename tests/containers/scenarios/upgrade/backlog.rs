@@ -1,41 +1,37 @@
-//! Stops the previous release with a backlog, and follows the upgrade guide while events arrive.
+//! Stops 1.2.0 with a backlog, and follows the upgrade guide while events arrive.
 
 use super::existing::{self, Outage, Session, WAITING_RETRIES};
-use super::releases;
-use crate::ledger::{self, ReceivedRequest};
-use crate::load::{self, BackgroundLoad};
+use super::releases::{self, RELEASE_1_2};
+use super::traffic::{
+    self, EVENTS_PER_STEP, assert_all_delivered, assert_keys_in_order, assert_stream_is_complete,
+    sequences_at, sequences_of, until_new_events_are_delivered,
+};
 use crate::report::say;
-use crate::stack::Stack;
+use crate::stack::{Stack, tag};
+use crate::{ledger, load};
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::sse::Stream;
-use std::time::Duration;
 
-/// Each sender is also an ordering key.
-const SENDERS: usize = 8;
-/// Long enough for a debug build to keep up with each key, including its retries.
-const SENDER_PAUSE: Duration = Duration::from_millis(200);
-/// At least so many events arrive with each release, and so many wait during the upgrade.
-const EVENTS_PER_STEP: usize = 60;
 /// How many events `latest_only` reduces to one.
 const BURST: usize = 3;
 
-/// All that the previous release has stored must survive: its events, waiting deliveries, open
-/// incident, session and token.
-pub async fn upgrade_delivers_the_backlog_of_the_previous_release() {
-    let stack = releases::start_previous("backlog.yaml").await;
+/// All that 1.2.0 has stored must survive: its events, waiting deliveries, open incident, session
+/// and token.
+pub async fn upgrade_from_1_2_delivers_the_backlog() {
+    let stack = releases::start(RELEASE_1_2, "backlog.yaml").await;
     existing::add_source_and_subscriptions(&stack).await;
     let outage = Outage::start(&stack).await;
     let debounced = Debounced::start(&stack).await;
     let session = Session::start(&stack).await;
     let token = stack.token().await;
 
-    ledger::control_receiver(&stack, "fail_every=97").await;
-    let traffic = BackgroundLoad::start(stack.ingest(), "upgrade", SENDERS, SENDER_PAUSE);
+    let traffic = traffic::start(&stack).await;
+    until_new_events_are_delivered(&stack, &traffic).await;
+    let stack = conversion_is_refused_while_services_run(stack).await;
     until_new_events_are_delivered(&stack, &traffic).await;
 
     stack.compose(&["stop", "push-worker"]).await;
     traffic.wait_accepted(EVENTS_PER_STEP).await;
-    let stack = releases::upgrade(stack).await;
+    let stack = releases::convert(stack).await;
     until_new_events_are_delivered(&stack, &traffic).await;
 
     let outcome = traffic.finish().await;
@@ -50,22 +46,17 @@ pub async fn upgrade_delivers_the_backlog_of_the_previous_release() {
     outage.end(&stack).await;
     debounced.end(&stack).await;
 
-    assert_all_delivered(&stack).await;
+    assert_all_delivered(&stack, WAITING_RETRIES + 1).await;
     assert_keys_in_order(&stack).await;
 }
 
-/// Waits for more events, and until `plain` and `keyed` have each delivered one of them.
-/// Their numbers must continue the log.
-async fn until_new_events_are_delivered(stack: &Stack, traffic: &BackgroundLoad) {
-    let newest = count_events(stack).await;
-    traffic.wait_accepted(EVENTS_PER_STEP).await;
-    assert_no_numbers_were_raised(stack).await;
+async fn conversion_is_refused_while_services_run(stack: Stack) -> Stack {
+    let stack = stack.set("HOOKS_TAG", &tag());
+    let error = stack.try_hooksctl(&["migrate"]).await;
+    let error = error.expect_err("1.2.0 still runs");
+    assert!(error.contains("still using the database"), "{error}");
 
-    let delivering = format!(
-        "select count(distinct subscription_id) from deliveries \
-         where state = 'delivered' and sequence > {newest}"
-    );
-    stack.until_psql(TIMEOUT, &delivering, "2").await;
+    stack.set("HOOKS_TAG", RELEASE_1_2)
 }
 
 /// A subscription with `latest_only`, for which the newest event of a burst waits.
@@ -109,82 +100,4 @@ impl Debounced {
         );
         stack.until_psql(TIMEOUT, &sql, state).await;
     }
-}
-
-/// Checks that the upgraded database was not mistaken for a restored one.
-async fn assert_no_numbers_were_raised(stack: &Stack) {
-    let raised = "select floor > 0 or exists (select from sequence_gaps) from log_state";
-    assert_eq!(
-        stack.psql(raised).await,
-        "f",
-        "sequence numbers were raised"
-    );
-}
-
-async fn assert_stream_is_complete(stack: &Stack, token: &str) {
-    let total = count_events(stack).await;
-    let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo", token).await;
-    let messages = stream.collect_until(total, TIMEOUT).await;
-    assert!(
-        messages
-            .iter()
-            .zip(1..)
-            .all(|(message, number)| message.sequence() == number),
-        "missing events"
-    );
-}
-
-async fn assert_all_delivered(stack: &Stack) {
-    // `plain` and `keyed` get every event, `down` its retries, and `debounced` one event.
-    let events = count_events(stack).await;
-    let deliveries = 2 * events + WAITING_RETRIES + 1;
-    ledger::until_delivered(stack, deliveries, TIMEOUT).await;
-
-    let received = ledger::received(stack).await;
-    let mut plain = sequences_at(&received, "/plain");
-    plain.sort_unstable();
-    plain.dedup();
-    assert_eq!(plain.len(), events, "events at /plain");
-
-    ledger::assert_deliveries_match(stack, events, 0).await;
-}
-
-/// Checks that each key's events arrived in order, at the path that the script has set.
-async fn assert_keys_in_order(stack: &Stack) {
-    let received = ledger::received(stack).await;
-    for number in 0..SENDERS {
-        let sender = format!("upgrade-{number}");
-        let expected = sequences_of(stack, &sender).await;
-        let arrived = sequences_at(&received, &format!("/keyed/{sender}"));
-        assert_eq!(arrived, expected, "{sender}");
-    }
-}
-
-/// The events that arrived at `path`, in that order. Consecutive requests for one event count once.
-fn sequences_at(received: &[ReceivedRequest], path: &str) -> Vec<u64> {
-    let mut sequences: Vec<u64> = received
-        .iter()
-        .filter(|request| request.path == path)
-        .map(|request| request.sequence)
-        .collect();
-    sequences.dedup();
-    sequences
-}
-
-/// The stored events of one sender.
-async fn sequences_of(stack: &Stack, sender: &str) -> Vec<u64> {
-    let sql = format!(
-        "select sequence from events \
-         where source = 'demo' and provider_id like '{sender}-%' order by sequence"
-    );
-    let rows = stack.psql(&sql).await;
-    rows.lines()
-        .map(|row| row.parse().expect("a number"))
-        .collect()
-}
-
-/// The number of events, which is also the newest sequence.
-async fn count_events(stack: &Stack) -> usize {
-    let sql = "select count(*) from events where source = 'demo'";
-    stack.psql(sql).await.parse().expect("a number")
 }

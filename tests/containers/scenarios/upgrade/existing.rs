@@ -1,5 +1,6 @@
-//! What the previous release creates before the upgrade, and the checks that it survives.
+//! What the older release creates before the upgrade, and the checks that it survives.
 
+use super::releases::RELEASE_1_2;
 use crate::stack::Stack;
 use crate::{ledger, load};
 use hooks_testkit::TIMEOUT;
@@ -25,15 +26,26 @@ pub async fn add_source_and_subscriptions(stack: &Stack) {
 /// Adds a subscription whose name is also its path at the receiver.
 pub async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
     let url = format!("http://receiver:8090/{name}");
-    let mut args = vec!["push", "add", "demo", &url, "--name", name];
+    let command = if runs_1_2(stack) {
+        "push"
+    } else {
+        "subscriptions"
+    };
+    let mut args = vec![command, "add", "demo", &url, "--name", name];
     args.extend(options);
     stack.hooksctl(&args).await;
+}
+
+fn runs_1_2(stack: &Stack) -> bool {
+    stack.variable("HOOKS_TAG") == Some(RELEASE_1_2)
 }
 
 /// A subscription whose receiver is down, with waiting retries and an open incident.
 pub struct Outage {
     /// The result of [`describe_outage`] before the upgrade.
     description: String,
+    /// The type of the alert that has announced the incident.
+    first_alert: &'static str,
 }
 
 impl Outage {
@@ -52,12 +64,17 @@ impl Outage {
             set failing_since = failing_since - interval '6 minutes' \
             where failing_since is not null returning true";
         stack.until_psql(TIMEOUT, backdate, "t").await;
-        let open = "select kind from incidents where closed_at is null";
-        stack
-            .until_psql(TIMEOUT, open, "subscription.failing")
-            .await;
+        let (kind, first_alert) = if runs_1_2(stack) {
+            ("subscription.failing", "subscription.failing")
+        } else {
+            ("failing", "problem.opened")
+        };
+        let open = "with due as (update alert_evaluation set next_at = now())
+            select kind from incidents where opened_at is not null and closed_at is null";
+        stack.until_psql(TIMEOUT, open, kind).await;
 
         Self {
+            first_alert,
             description: describe_outage(stack).await,
         }
     }
@@ -83,8 +100,8 @@ impl Outage {
             select event_type from events
             where source = 'hooks.system' and encode(body, 'escape') like '%: \"failing\"%'
             order by sequence";
-        let expected = "subscription.failing\nproblem.ended";
-        stack.until_psql(TIMEOUT, alerts, expected).await;
+        let expected = format!("{}\nproblem.ended", self.first_alert);
+        stack.until_psql(TIMEOUT, alerts, &expected).await;
     }
 }
 

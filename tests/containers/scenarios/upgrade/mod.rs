@@ -1,4 +1,4 @@
-//! Upgrades from the previous release to this build.
+//! Upgrades to this build: a rolling one from the previous release, and conversions from 1.2.0.
 
 mod backlog;
 mod configurations;
@@ -6,8 +6,11 @@ mod existing;
 mod releases;
 mod removed;
 mod renamed;
+mod rolling;
+mod traffic;
 
-pub use backlog::upgrade_delivers_the_backlog_of_the_previous_release;
-pub use configurations::upgrade_needs_no_change_of_configuration;
-pub use removed::upgrade_keeps_the_data_of_removed_features;
-pub use renamed::upgrade_converts_renamed_settings_and_keeps_secrets;
+pub use backlog::upgrade_from_1_2_delivers_the_backlog;
+pub use configurations::upgrade_from_1_2_needs_only_new_key_names;
+pub use removed::upgrade_from_1_2_keeps_the_data_of_removed_features;
+pub use renamed::upgrade_from_1_2_converts_settings_and_keeps_secrets;
+pub use rolling::upgrade_and_rollback_under_load_lose_nothing;

@@ -1,24 +1,28 @@
-//! Starts the previous release, and changes which release the services run.
+//! Starts an older release, and changes which release the services run.
 
 use crate::engine::{docker, try_docker};
 use crate::stack::{Stack, tag};
 
-/// The image tag of the previous release. `.ci/containers upgrade` builds it.
+/// The image tag of the previous release, or of this build while no release has been tagged.
 pub const PREVIOUS: &str = "previous";
+/// The image tag of the last build of 1.x.
+pub const RELEASE_1_2: &str = "1.2.0";
+/// In the order in which the upgrade guide replaces them.
 pub const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 
-/// Starts the receiver and the services. `config` names a file in `tests/containers/upgrade`.
-pub async fn start_previous(config: &str) -> Stack {
-    let image = format!("hooks-ingest:{PREVIOUS}");
+/// Starts the receiver, and the services with the image tag `release`. `config` names a file in
+/// `tests/containers/upgrade`.
+pub async fn start(release: &str, config: &str) -> Stack {
+    let image = format!("hooks-ingest:{release}");
     assert!(
         try_docker(&["image", "inspect", &image], &[]).await.is_ok(),
-        "the images of the previous release are missing; run `.ci/containers upgrade`"
+        "the image {image} is missing; run `.ci/containers upgrade`"
     );
 
     let config = format!("./tests/containers/upgrade/{config}");
     let stack = Stack::new(&["upgrade"])
         .set("HOOKS_CONFIG_FILE", &config)
-        .set("HOOKS_TAG", PREVIOUS)
+        .set("HOOKS_TAG", release)
         .set("TOOLS_TAG", &tag());
     stack.up(&[&SERVICES[..], &["receiver"]].concat()).await;
     stack
@@ -35,16 +39,13 @@ pub async fn replace(stack: &Stack, services: &[&str], release: &str) {
     }
 }
 
-/// Follows the upgrade guide: stops all services, migrates, and starts those of this build.
-pub async fn upgrade(stack: Stack) -> Stack {
+/// Follows the guide for 1.2.0: stops all services, migrates, and starts those of this build.
+pub async fn convert(stack: Stack) -> Stack {
     stack.compose(&[&["stop"], &SERVICES[..]].concat()).await;
 
     let stack = stack.set("HOOKS_TAG", &tag());
     let output = stack.hooksctl(&["migrate"]).await;
-    assert!(
-        output.contains("applied V"),
-        "no migration has run: {output}"
-    );
+    assert!(output.contains("applied the conversion"), "{output}");
     stack.hooksctl(&["migrate", "--check"]).await;
 
     replace(&stack, &SERVICES, &tag()).await;
@@ -52,7 +53,7 @@ pub async fn upgrade(stack: Stack) -> Stack {
 }
 
 /// The image tag of each container of `service`.
-async fn running_tags(stack: &Stack, service: &str) -> Vec<String> {
+pub async fn running_tags(stack: &Stack, service: &str) -> Vec<String> {
     let mut tags = Vec::new();
     for container in stack.containers(service).await {
         let image = docker(&["inspect", "-f", "{{.Config.Image}}", &container]).await;

@@ -12,8 +12,8 @@ const WITH_OUTBOX: &str = "./tests/containers/upgrade/with-outbox.yaml";
 const WITHOUT_OUTBOX: &str = "./tests/containers/upgrade/without-outbox.yaml";
 
 /// No event of the outbox is stranded, and replays and their audit entries are converted.
-pub async fn upgrade_keeps_the_data_of_removed_features() {
-    let stack = releases::start_previous("with-outbox.yaml").await;
+pub async fn upgrade_from_1_2_keeps_the_data_of_removed_features() {
+    let stack = releases::start(releases::RELEASE_1_2, "with-outbox.yaml").await;
     existing::add_subscription(&stack, "plain", &[]).await;
 
     install_outbox(&stack).await;
@@ -29,7 +29,7 @@ pub async fn upgrade_keeps_the_data_of_removed_features() {
     send_to_laptop(&stack).await;
 
     let stack = upgrade_is_refused_until_the_outbox_is_drained(stack).await;
-    let stack = releases::upgrade(stack).await;
+    let stack = releases::convert(stack).await;
 
     ledger::until_delivered(&stack, 3, TIMEOUT).await;
     send_to_try(&stack).await;
@@ -124,9 +124,9 @@ async fn upgrade_is_refused_until_the_outbox_is_drained(stack: Stack) -> Stack {
     assert!(error.contains("still holds events (1)"), "{error}");
 
     let stack = stack
-        .set("HOOKS_TAG", releases::PREVIOUS)
+        .set("HOOKS_TAG", releases::RELEASE_1_2)
         .set("HOOKS_CONFIG_FILE", WITH_OUTBOX);
-    releases::replace(&stack, &["ingest"], releases::PREVIOUS).await;
+    releases::replace(&stack, &["ingest"], releases::RELEASE_1_2).await;
     let waiting = "select count(*) from hooks.outbox";
     stack.until_psql(TIMEOUT, waiting, "0").await;
 

@@ -19,8 +19,8 @@ const OLD_VALUES: &str = "update deliveries set due_reason = 'given_back';
         ('total', 'sequence', now() - interval '1 day', 7)";
 
 /// Settings and audit entries get their new names, and all secrets can still be decrypted.
-pub async fn upgrade_converts_renamed_settings_and_keeps_secrets() {
-    let stack = releases::start_previous("backlog.yaml").await;
+pub async fn upgrade_from_1_2_converts_settings_and_keeps_secrets() {
+    let stack = releases::start(releases::RELEASE_1_2, "backlog.yaml").await;
     add_sources(&stack).await;
     add_subscriptions(&stack).await;
 
@@ -29,7 +29,7 @@ pub async fn upgrade_converts_renamed_settings_and_keeps_secrets() {
     let export = stack.hooksctl(&["events", "export", "demo"]).await;
     stack.psql(OLD_VALUES).await;
 
-    let stack = releases::upgrade(stack).await;
+    let stack = releases::convert(stack).await;
 
     assert_values_are_converted(&stack).await;
     assert_settings_are_converted(&stack).await;

@@ -26,6 +26,7 @@ async fn main() -> ExitCode {
     let mut later_findings = pages::check(&db).await;
     if !is_generating() {
         later_findings.extend(rules::migrations::compare_with(&db).await.err());
+        later_findings.extend(rules::descriptions::check(&db).await);
     }
     report(&later_findings);
 

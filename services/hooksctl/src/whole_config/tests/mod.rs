@@ -562,6 +562,39 @@ fn secret_file_loses_byte_order_mark_and_one_line_break() {
 }
 
 #[test]
+fn keys_of_1_x_are_errors_that_give_the_new_name() {
+    let text = "
+database_url: postgres://h/d
+ingest: {lanes: 2}
+subscribe: {catch_up_reads: 2, lanes: 2}
+sources:
+  a: {verifier: github, secret: s, resign: false, allowed_origins: []}
+push:
+  subscriptions:
+    shop: {source: a, url: 'http://a', latest_only: 1s, record_response: 1, resign: false}
+";
+
+    let message = errors(text, Service::Hooksctl);
+
+    for (old, new) in [
+        ("ingest.lanes", "writers"),
+        ("subscribe.catch_up_reads", "backfill_reads"),
+        ("a.resign", "renew_signatures"),
+        ("a.allowed_origins", "cloudevents_origins"),
+        ("shop.latest_only", "debounce"),
+        ("shop.record_response", "recorded_response_bytes"),
+        ("shop.resign", "renew_signatures"),
+    ] {
+        let advice = format!("{old}: is a name of 1.x; rename it to `{new}`");
+        assert!(message.contains(&advice), "{message}");
+    }
+    assert!(
+        message.contains("subscribe.lanes: unknown key"),
+        "{message}"
+    );
+}
+
+#[test]
 fn outbox_is_an_error_that_says_how_to_save_its_events() {
     let text = "database_url: postgres://h/d\noutboxes: {shop: {publish: {shop: [public]}}}\n";
 

@@ -3,7 +3,6 @@
 mod environment;
 mod evidence;
 mod providers;
-mod schema;
 mod services;
 mod system_events;
 mod variables;
@@ -20,7 +19,6 @@ pub async fn check(db: &TestDb) -> Findings {
         environment::check(),
         evidence::check(),
         providers::check(),
-        schema::check(db).await,
         system_events::check(db).await,
     ];
     findings.concat()

@@ -6,7 +6,7 @@ use super::root;
 
 /// A file of `migrations/`: a numbered migration, or a repeatable file.
 pub struct SqlFile {
-    /// Such as `0001_create_log.sql` or `repeatable/log.sql`.
+    /// Such as `0102_create_log.sql` or `repeatable/log.sql`.
     pub path: String,
     pub sql: String,
 }

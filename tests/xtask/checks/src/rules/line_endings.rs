@@ -135,7 +135,7 @@ fn compile_build_script(folder: &Path) -> PathBuf {
 /// Git does not convert the files of an existing clone when it gets the attributes. So the build
 /// must reject a clone with CRLF, and the command that it suggests must repair that clone.
 fn check_advice_of_the_build() -> Findings {
-    let migration = "migrations/0001_create_log.sql";
+    let migration = "migrations/0102_create_log.sql";
     let origin = Origin::new();
     origin.copy_from_project(migration);
     origin.copy_from_project("services/hooksctl/Cargo.toml");

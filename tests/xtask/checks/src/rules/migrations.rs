@@ -8,9 +8,6 @@ use crate::Findings;
 use crate::repository::migrations::{self, SqlFile, version_of};
 use crate::repository::read;
 
-/// The last release of 1.x. None was ever published, so 2.0.0 need not work beside it.
-const RELEASE_BEFORE_BREAK: &str = "1.2.0";
-
 pub fn check() -> Findings {
     let files = migrations::all();
     let released = read("migrations/released.txt");
@@ -125,7 +122,7 @@ fn check_migrations(files: &[SqlFile], released: &str) -> Result<(), String> {
 
         let release = released[previous].0;
         let schema = migrations[previous].version().unwrap_or(0);
-        if oldest > schema && release != RELEASE_BEFORE_BREAK {
+        if oldest > schema {
             return Err(format!(
                 "{file} must keep {release} working: oldest_build can be at most {schema}"
             ));
@@ -289,7 +286,6 @@ mod tests {
                 &["a", "a", "b", "b"],
                 Some("4_x.sql must keep a working"),
             ),
-            (&[1, 2, 3], &["1.2.0", "1.2.0"], None),
             (&[1, 2, 1], &["a", "a"], Some("3_x.sql lowers")),
         ] {
             let migrations = migrations(oldest_builds);

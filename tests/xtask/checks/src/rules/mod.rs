@@ -1,6 +1,7 @@
 //! The rules for code, documents and migrations that neither the compiler nor Clippy knows.
 
 mod dependencies;
+pub mod descriptions;
 mod imports;
 mod line_endings;
 mod links;

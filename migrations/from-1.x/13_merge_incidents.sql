@@ -1,24 +1,9 @@
 -- Keeps all incidents in one table, whose kinds are those of the problems. Blocked keys become a
 -- detail of the kind `retrying`. Also adds a kind of network error.
 
-insert into hooks_relay.schema_versions (version, oldest_build) values (13, 13);
-
-select hooks_relay.lock_for_migration(
-    'hooks_relay.incidents', 'hooks_relay.tracked_problems', 'hooks_relay.attempts',
-    'hooks_relay.subscription_tests'
-);
-
--- The inspector now words the alerts of incidents.
-drop function if exists hooks_relay.alert_details, hooks_relay.count_stuck,
-    hooks_relay.end_of_problem, hooks_relay.problem_text, hooks_relay.subjects_text,
-    hooks_relay.stuck_text, hooks_relay.period_text, hooks_relay.pluralize_up_to;
-drop view if exists hooks_relay.basic_alerts;
-
 alter table hooks_relay.tracked_problems
-    -- The status or the kind of error that was last announced, and since when there is another.
     add column cause text,
     add column other_cause_since timestamptz,
-    -- When the incident ended. The row then stays for a day, unless the problem returns.
     add column closed_at timestamptz;
 
 -- The old table knew when five of the kinds had opened. It named them like `source.silent`.
@@ -33,7 +18,6 @@ set since = excluded.since, opened_at = excluded.opened_at;
 
 drop table hooks_relay.incidents;
 alter table hooks_relay.tracked_problems rename to incidents;
-alter table hooks_relay.incidents rename constraint tracked_problems_pkey to incidents_pkey;
 
 -- If a subscription has both kinds, the incident that was announced first remains.
 delete from hooks_relay.incidents

@@ -1,13 +1,6 @@
 -- Gives what is stored the names of 2.0.0. Events, verifiers and `recover` stay as they are, the
 -- last two because encryption authenticates their text.
 
-insert into hooks_relay.schema_versions (version, oldest_build) values (12, 12);
-
-select hooks_relay.lock_for_migration(
-    'hooks_relay.push_subscriptions', 'hooks_relay.sources', 'hooks_relay.attempts',
-    'hooks_relay.subscription_tests'
-);
-
 -- Managed sources.
 update hooks_relay.sources
 set settings = settings - 'resign' || jsonb_build_object('renew_signatures', settings -> 'resign')
@@ -18,7 +11,7 @@ set settings = settings - 'allowed_origins'
     || jsonb_build_object('cloudevents_origins', settings -> 'allowed_origins')
 where settings ? 'allowed_origins';
 
--- Subscriptions. The value changes first, while the triggers of 1.2.0 still find their columns.
+-- Subscriptions.
 alter table hooks_relay.push_subscriptions drop constraint push_subscriptions_on_failure_check;
 update hooks_relay.push_subscriptions set on_failure = 'continue' where on_failure = 'park';
 
@@ -34,33 +27,6 @@ alter index hooks_relay.push_subscriptions_name rename to subscriptions_name;
 alter index hooks_relay.push_subscriptions_by_source rename to subscriptions_by_source;
 alter index hooks_relay.push_subscriptions_deleted rename to subscriptions_deleted;
 alter index hooks_relay.push_subscriptions_latest_only rename to subscriptions_debounced;
-
-do $$
-declare
-    old_name text;
-    new_name text;
-begin
-    for old_name in
-        select conname from pg_constraint where conrelid = 'hooks_relay.subscriptions'::regclass
-    loop
-        new_name := replace(old_name, 'push_subscriptions', 'subscriptions');
-        new_name := replace(new_name, 'resign', 'renew_signatures');
-        new_name := replace(new_name, 'latest_only', 'debounce');
-        new_name := replace(new_name, 'record_response', 'recorded_response_bytes');
-
-        continue when new_name = old_name;
-        execute format(
-            'alter table hooks_relay.subscriptions rename constraint %I to %I', old_name, new_name
-        );
-    end loop;
-end
-$$;
-
--- These have old names in their signatures. The repeatable files create them again, together with
--- the views and triggers that depend on them.
-drop function if exists
-    hooks_relay.has_keys, hooks_relay.latest_only_subscriptions, hooks_relay.blocked_latest_keys
-    cascade;
 
 -- The outcome of a request whose destination is not allowed.
 alter table hooks_relay.subscription_tests drop constraint subscription_tests_outcome_check;

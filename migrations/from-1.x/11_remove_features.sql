@@ -1,14 +1,6 @@
--- Removes what 2.0.0 no longer has.
-
-insert into hooks_relay.schema_versions (version, oldest_build) values (11, 11);
-
-select hooks_relay.lock_for_migration(
-    'hooks_relay.outboxes', 'hooks_relay.replay_requests', 'hooks_relay.forward_requests',
-    'hooks_relay.attempt_totals', 'hooks_relay.alert_evaluation'
-);
+-- Removes the outbox, and merges what existed twice.
 
 -- The outbox. `hooksctl migrate` has made sure that no event waits in one.
-drop function if exists hooks_relay.outbox_problems, hooks_relay.event_id_prefix;
 drop table hooks_relay.outboxes;
 delete from hooks_relay.incidents where kind = 'outbox.stalled';
 delete from hooks_relay.tracked_problems where kind = 'outbox_stalled';
@@ -17,9 +9,7 @@ delete from hooks_relay.system_notices where kind like 'outbox.%';
 -- One table for replays to all listeners and to one. The audit log says who has requested them.
 alter table hooks_relay.replay_requests
     drop column requested_by,
-    -- Set for a replay to one `hooksctl forward`, which no other listener gets.
     add column listener_id uuid,
-    -- The token and the target of that `forward`, by which its result is found.
     add column token_id uuid,
     add column target text;
 create index replay_requests_by_event on hooks_relay.replay_requests (source, sequence);
@@ -40,9 +30,6 @@ where action = 'event.send_to_forward';
 -- Nothing reads these columns.
 alter table hooks_relay.attempt_totals drop column last_sequence, drop column last_delivery_id;
 alter table hooks_relay.alert_evaluation drop column uses_fallback;
-
--- `report_incidents` now takes one id, and the triggers of 1.0.0 no longer called `replace_before`.
-drop function if exists hooks_relay.report_incidents(text[], text), hooks_relay.replace_before;
 
 -- Fills in what 1.0.0 has not recorded, so that no query needs a fallback.
 update hooks_relay.source_rejections set newest_reason = last_reason where newest_reason is null;

@@ -1,7 +1,7 @@
 //! Removes the outbox from the relay's database, unless that would lose events. In version 1.x,
 //! applications could publish events by writing them to this table, which ingest then drained.
 
-use super::failed;
+use crate::database::failed;
 use crate::error::CommandError;
 use anyhow::{Context, Result};
 use hooks_core::db::Connection;
@@ -23,22 +23,11 @@ const DROP_OUTBOX: &str = "
         null;
     end $$";
 
-/// Drops the schema `hooks`.
+/// Drops the schema `hooks`, in the caller's transaction.
 ///
 /// # Errors
 /// If it holds events, or if 1.2.0 also reads an outbox in another database, which may hold some.
-/// Nothing is dropped then.
-pub(crate) async fn remove(connection: &Connection) -> Result<()> {
-    let begin = "begin isolation level read committed";
-    connection.batch_execute(begin).await.map_err(failed)?;
-    let result = check_and_drop(connection).await;
-
-    let end = if result.is_ok() { "commit" } else { "rollback" };
-    connection.batch_execute(end).await.map_err(failed)?;
-    result
-}
-
-async fn check_and_drop(connection: &Connection) -> Result<()> {
+pub(super) async fn remove(connection: &Connection) -> Result<()> {
     let query = "select exists (
         select from pg_tables where schemaname = 'hooks' and tablename = 'outbox_mover')";
     let row = connection.query_one(query, &[]).await.map_err(failed)?;
@@ -50,7 +39,7 @@ async fn check_and_drop(connection: &Connection) -> Result<()> {
     // The lock waits for transactions that have published, and keeps new ones out.
     let lock = "set local lock_timeout = '50s'; lock table hooks.publish_sources, hooks.outbox";
     let locked = connection.batch_execute(lock).await.map_err(failed);
-    locked.context("the outbox in the schema `hooks` cannot be locked. No migration has run")?;
+    locked.context("the outbox in the schema `hooks` cannot be locked")?;
 
     let query = "select (select count(*) from hooks.outbox),
         exists (select from hooks.publish_sources)";
@@ -61,14 +50,14 @@ async fn check_and_drop(connection: &Connection) -> Result<()> {
         let message = format!(
             "hooks no longer has an outbox, but the table hooks.outbox still holds events \
              ({events}). Switch your application to publishing over HTTP, let 1.2.0 drain the \
-             outbox, and migrate again. No migration has run"
+             outbox, and migrate again"
         );
         return Err(CommandError::rejected(message).into());
     }
     check_other_databases(connection, is_configured).await?;
 
     let dropped = connection.batch_execute(DROP_OUTBOX).await.map_err(failed);
-    dropped.context("the outbox in the schema `hooks` cannot be dropped. No migration has run")
+    dropped.context("the outbox in the schema `hooks` cannot be dropped")
 }
 
 /// Fails if ingest, when it last ran as version 1.2.0, also read an outbox in another database.
@@ -87,8 +76,7 @@ async fn check_other_databases(connection: &Connection, has_local_outbox: bool) 
          can't see whether events wait in another database. Switch your application to publishing \
          over HTTP, let 1.2.0 drain the outbox, and then drop the schema `hooks` there. Remove \
          `outboxes` from hooks.yaml, reload the ingest of 1.2.0, and migrate again. If the outbox \
-         is empty and 1.2.0 is already stopped, run `delete from hooks_relay.outboxes` instead. \
-         No migration has run",
+         is empty and 1.2.0 is already stopped, run `delete from hooks_relay.outboxes` instead",
         names.join(", ")
     );
     Err(CommandError::rejected(message).into())
