@@ -84,10 +84,13 @@ where subscription.renew_signatures and subscription.signing = 'hooks'
 
 -- How much of its retry schedule a delivery has used up in the current cycle. A failure that sends
 -- no request counts like an attempt, so that a broken script is not run forever.
+--
+-- The body is a string, because PostgreSQL 17.12 refuses to add a column with a default to a table
+-- whose row type is the argument of a function that is written with `return`.
 create or replace function hooks_relay.retry_budget_used(delivery hooks_relay.deliveries)
     returns int
     language sql immutable
-    return (delivery).cycle_attempts + (delivery).unsent;
+    as 'select delivery.cycle_attempts + delivery.unsent';
 
 -- Whether a pending delivery with these times is only waiting for its `debounce` period to end.
 -- Such a wait does not count as a retry.
