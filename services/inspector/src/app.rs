@@ -17,6 +17,7 @@ use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::restarting;
+use hooks_core::telemetry::admin::healthz;
 use hooks_core::{Clock, ExposeSecret as _};
 use hooks_http1::destination::{Resolver, SystemResolver};
 use hooks_inspector_api::dev::DevSettings;
@@ -106,7 +107,7 @@ pub fn build(
     let target = DatabaseTarget::primary(&config)?;
     let listen_target = DatabaseTarget::for_listening(&config)?;
     let standby_target = DatabaseTarget::standby(&config)?;
-    let policy = config.push.policy()?;
+    let policy = config.push.policy.clone();
     let keyring = match dependencies.keyring {
         Some(keyring) => Some(keyring),
         None => Keyring::from_env(&env_var)?,
@@ -286,9 +287,10 @@ fn serve(
     Server::start(listener, options, move || {
         App::new()
             .app_data(state.clone())
-            .route("/healthz", web::get().to(http::healthz))
+            // Proxies and orchestrators call this with any host name.
+            .route("/healthz", web::get().to(healthz))
             // For `hooksctl doctor` behind a proxy.
-            .route("/api/_healthz", web::get().to(http::healthz))
+            .route("/api/_healthz", web::get().to(healthz))
             .configure(|config| http::configure(config, routes::table()))
     })
 }
@@ -329,7 +331,6 @@ impl service::RunningService for Running {
         DatabaseTarget::primary(config)?;
         DatabaseTarget::for_listening(config)?;
         DatabaseTarget::standby(config)?;
-        config.push.policy()?;
         Ok(())
     }
 
@@ -342,7 +343,7 @@ impl service::RunningService for Running {
             return Ok(ReloadOutcome::NeedsRestart);
         }
 
-        *self.state.policy.write() = config.push.policy()?;
+        *self.state.policy.write() = config.push.policy.clone();
         self.server.set_trusted_proxies(&config.trusted_proxies);
         *self.state.live_config.write() = Arc::new(config.clone());
         self.state.live_sources.reconfigure(config);

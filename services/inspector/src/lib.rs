@@ -42,7 +42,7 @@ pub fn statements() -> Vec<Sql> {
         audit::store::statements(),
         erasure::store::STATEMENTS.to_vec(),
         event_log::store::statements(),
-        events::store::statements(),
+        events::store::index::STATEMENTS.to_vec(),
         findings::store::STATEMENTS.to_vec(),
         overview::store::STATEMENTS.to_vec(),
         problems::missing::STATEMENTS.to_vec(),

@@ -136,7 +136,7 @@ fn erasure() -> Vec<Route> {
 fn subscriptions_api() -> Vec<Route> {
     use crate::push::api;
     vec![
-        route!(Get "/api/sources/{source}/filter" Admin api::filter::preview).about(
+        route!(Get "/api/sources/{source}/filter" Admin api::preview::filter).about(
             "previewFilter",
             "Apply a filter to the newest events of a source",
         ),

@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 /// The state of the process, plus a snapshot of the configuration and the sources. A request keeps
 /// its snapshot until it ends, so a reload can't change the settings halfway. Cheap to clone.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, derive_more::Deref)]
 pub struct AppState {
     pub config: Arc<InspectorConfig>,
     /// All sources, whether they are defined in hooks.yaml or managed through the API.
@@ -39,6 +39,7 @@ pub struct AppState {
     /// The most recent snapshot of the sources. All clones share it, so that each snapshot is
     /// compiled only once.
     latest_sources: Arc<Mutex<CompiledSources>>,
+    #[deref(forward)]
     process: Arc<ProcessState>,
 }
 
@@ -201,13 +202,5 @@ impl AppState {
             Some(source) => source.record_rejected,
             None => true,
         }
-    }
-}
-
-impl std::ops::Deref for AppState {
-    type Target = ProcessState;
-
-    fn deref(&self) -> &ProcessState {
-        &self.process
     }
 }

@@ -11,13 +11,14 @@
 
 use crate::APPLICATION;
 use crate::attempt::config::{LiveConfig, WorkerConfig};
+use crate::attempt::context::RequestContext;
 use crate::attempt::deliver::Deliverer;
 use crate::attempt::error_readers::ErrorReaders;
 use crate::attempt::network::Network;
-use crate::attempt::probes::{self, Prober};
+use crate::attempt::probes;
 use crate::attempt::script::Scripts;
 use crate::attempt::sender::HttpSender;
-use crate::attempt::test_requests::{self, Tester};
+use crate::attempt::test_requests;
 use crate::claim::cache::SubscriptionCache;
 use crate::claim::claimer::{CLAIMS, Claimer, ClaimerState};
 use crate::claim::filtering::FilterTask;
@@ -101,7 +102,6 @@ impl service::RunningService for Running {
         DatabaseTarget::for_listening(config)?;
         maintenance::target(config)?;
         HttpSender::new(&config.push)?;
-        config.push.delivery.policy()?;
         check_declared(config)
     }
 
@@ -410,7 +410,7 @@ impl SharedParts {
             work.clone(),
             metrics.clone(),
         );
-        let tester = Arc::new(Tester {
+        let context = Arc::new(RequestContext {
             network: self.network.clone(),
             scripts: self.scripts.clone(),
             pool: pool.clone(),
@@ -418,16 +418,9 @@ impl SharedParts {
             keyring: self.keyring.clone(),
             sources: self.sources.clone(),
         });
-        let prober = Arc::new(Prober {
-            network: self.network.clone(),
-            pool: pool.clone(),
-            config: config.clone(),
-            keyring: self.keyring.clone(),
-            sources: self.sources.clone(),
-        });
 
-        let probing = probes::run(prober, shutdown.clone());
-        let testing = test_requests::run(tester, new_tests, listen.clone(), shutdown.clone());
+        let probing = probes::run(context.clone(), shutdown.clone());
+        let testing = test_requests::run(context, new_tests, listen.clone(), shutdown.clone());
 
         let essential = &runtime.essential;
         runtime.tasks.extend([

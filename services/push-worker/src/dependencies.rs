@@ -7,31 +7,26 @@ use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::service::StartError;
 use hooks_core::telemetry::spans::Spans;
 use hooks_http1::destination::{Resolver, SystemResolver};
-use std::fmt;
 use std::sync::Arc;
 
 /// The clock, the network and other parts that tests replace.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
 pub struct Dependencies {
     /// The clock for signatures and `Retry-After` dates. Leases and due times use the database's
     /// clock.
+    #[debug(skip)]
     pub clock: Clock,
     /// Wraps the real sender. It is called at startup and after every reload.
+    #[debug(skip)]
     pub wrap_sender: Arc<WrapSender>,
     /// Resolves the host names of receivers.
+    #[debug(skip)]
     pub resolver: Arc<dyn Resolver>,
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     pub protocol: i32,
     /// Exports a span for each attempt.
+    #[debug(skip)]
     pub spans: Spans,
-}
-
-impl fmt::Debug for Dependencies {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Dependencies")
-            .field("protocol", &self.protocol)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Dependencies {

@@ -3,8 +3,7 @@
 use hooks_push_api::Outcome;
 use parking_lot::Mutex;
 use prometheus_client::encoding::{
-    EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelSetEncoder, LabelValueEncoder,
-    MetricEncoder,
+    EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelValueEncoder, MetricEncoder,
 };
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
@@ -21,20 +20,9 @@ const MAX_LABELS: usize = 1_000;
 const LABEL_OF_OTHERS: &str = "(others)";
 
 /// The label `outcome`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct OutcomeLabel(Outcome);
-
-impl Default for OutcomeLabel {
-    fn default() -> Self {
-        Self(Outcome::Succeeded)
-    }
-}
-
-impl EncodeLabelSet for OutcomeLabel {
-    fn encode(&self, encoder: &mut LabelSetEncoder<'_>) -> Result<(), std::fmt::Error> {
-        use prometheus_client::encoding::EncodeLabel;
-        ("outcome", self.0.as_str()).encode(encoder.encode_label())
-    }
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct OutcomeLabel {
+    outcome: &'static str,
 }
 
 /// The label `subscription`, whose value is the subscription's name.
@@ -237,13 +225,15 @@ hooks_core::metrics! {
 fn every_outcome() -> Family<OutcomeLabel, Counter> {
     let attempts = Family::default();
     for outcome in Outcome::ALL {
-        drop(attempts.get_or_create(&OutcomeLabel(outcome)));
+        let outcome = outcome.as_str();
+        drop(attempts.get_or_create(&OutcomeLabel { outcome }));
     }
     attempts
 }
 
 impl Metrics {
     pub fn count_outcome(&self, outcome: Outcome) {
-        self.attempts.get_or_create(&OutcomeLabel(outcome)).inc();
+        let outcome = outcome.as_str();
+        self.attempts.get_or_create(&OutcomeLabel { outcome }).inc();
     }
 }

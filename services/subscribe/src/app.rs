@@ -191,14 +191,14 @@ fn start_watchers(
         ..
     } = service;
 
-    let tokens = watch_tokens(Arc::clone(hub), registry.clone(), shutdown.clone());
-    essential.spawn("tokens", tokens);
+    let tokens = watch_tokens(Arc::clone(hub), registry.clone());
+    essential.spawn_until("tokens", shutdown, tokens);
 
-    let stalls = watch_stalls(registry.clone(), settings.stall_timeout, shutdown.clone());
-    essential.spawn("stalls", stalls);
+    let stalls = watch_stalls(registry.clone(), settings.stall_timeout);
+    essential.spawn_until("stalls", shutdown, stalls);
 
-    let memory = watch_memory(Arc::clone(hub), registry.clone(), shutdown.clone());
-    essential.spawn("memory", memory);
+    let memory = watch_memory(Arc::clone(hub), registry.clone());
+    essential.spawn_until("memory", shutdown, memory);
 
     publish_listeners(
         instance,

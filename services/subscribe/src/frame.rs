@@ -32,49 +32,24 @@ fn comment(comment: Comment) -> Bytes {
     Bytes::from(format!(": {comment}\n"))
 }
 
-/// Information about the stream itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StreamUpdate {
-    /// The stream starts.
-    Start,
-    /// The initial backfill skipped these events as stale.
-    Skipped(MissedEvents),
-    /// Retention removed these events before the client reconnected.
-    Expired(MissedEvents),
-    /// The client's filter left out these events since the last message.
-    Filtered(MissedEvents),
-    /// The client's cursor is beyond the newest event.
-    AheadOfLog,
+/// Formats an update about the stream as a comment, which all clients get. None if the update
+/// exists only as a notice.
+pub fn update_comment(reason: NoticeReason, missed: Option<MissedEvents>) -> Option<Bytes> {
+    match reason {
+        NoticeReason::Start | NoticeReason::Filtered => None,
+        NoticeReason::Skipped => Some(comment(Comment::Skipped(missed?))),
+        NoticeReason::Expired => Some(comment(Comment::Expired(missed?))),
+        NoticeReason::AheadOfLog => Some(comment(Comment::AheadOfLog)),
+    }
 }
 
-impl StreamUpdate {
-    /// Formats the update as a comment, which all clients get. None if it exists only as a notice.
-    pub fn comment(self) -> Option<Bytes> {
-        match self {
-            Self::Start | Self::Filtered(_) => None,
-            Self::Skipped(missed) => Some(comment(Comment::Skipped(missed))),
-            Self::Expired(missed) => Some(comment(Comment::Expired(missed))),
-            Self::AheadOfLog => Some(comment(Comment::AheadOfLog)),
-        }
-    }
-
-    /// Formats the update as a notice, an ordinary message for clients whose API hides comments.
-    /// `cursor` is the position at which the client resumes. Pass `source` only in a stream of
-    /// several sources.
-    pub fn notice(self, cursor: i64, source: Option<&str>) -> Bytes {
-        let notice = match self {
-            Self::Start => Notice::new(NoticeReason::Start, None, source),
-            Self::Skipped(missed) => Notice::new(NoticeReason::Skipped, Some(missed), source),
-            Self::Expired(missed) => Notice::new(NoticeReason::Expired, Some(missed), source),
-            Self::Filtered(missed) => Notice::new(NoticeReason::Filtered, Some(missed), source),
-            Self::AheadOfLog => Notice::new(NoticeReason::AheadOfLog, None, source),
-        };
-
-        let data = serde_json::to_string(&notice).unwrap_or_default();
-        Bytes::from(format!(
-            "id:{cursor}\nevent:{NOTICE_EVENT}\ndata:{data}\n\n"
-        ))
-    }
+/// Formats a notice, an ordinary message for clients whose API hides comments. `cursor` is the
+/// position at which the client resumes.
+pub fn notice(notice: &Notice<'_>, cursor: i64) -> Bytes {
+    let data = serde_json::to_string(notice).unwrap_or_default();
+    Bytes::from(format!(
+        "id:{cursor}\nevent:{NOTICE_EVENT}\ndata:{data}\n\n"
+    ))
 }
 
 /// Why an event is sent.
@@ -102,14 +77,13 @@ pub fn message(stored: &StoredEvent, kind: MessageKind) -> Bytes {
 
 /// Returns the event for `GET /subscribe/{source}/events/{sequence}`. Its body is inline exactly
 /// when it would be inline in a stream message.
-pub fn to_api_event(stored: &StoredEvent) -> StreamEvent<'static> {
+pub fn to_api_event(stored: &StoredEvent) -> StreamEvent<'_> {
     let fits_inline = inline_data(stored, MessageKind::InOrder).is_some();
-    let event = if fits_inline {
+    if fits_inline {
         with_inline_body(stored, MessageKind::InOrder)
     } else {
         with_body_reference(stored, MessageKind::InOrder)
-    };
-    event.into_owned()
+    }
 }
 
 /// The JSON of an event, with its body inline or by reference.

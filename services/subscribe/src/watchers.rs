@@ -34,18 +34,15 @@ const MIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 const BLOCKED_STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Cuts the streams whose token is no longer valid, or no longer allows them.
-pub async fn watch_tokens(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
-    let watching = async {
-        loop {
-            tokio::select! {
-                () = sleep(TOKEN_CHECK_INTERVAL) => {}
-                () = hub.token_hint.notified() => {}
-            }
-
-            check_tokens(&hub, &registry).await;
+pub async fn watch_tokens(hub: Arc<Hub>, registry: Registry) {
+    loop {
+        tokio::select! {
+            () = sleep(TOKEN_CHECK_INTERVAL) => {}
+            () = hub.token_hint.notified() => {}
         }
-    };
-    shutdown.run_until_cancelled(watching).await;
+
+        check_tokens(&hub, &registry).await;
+    }
 }
 
 async fn check_tokens(hub: &Hub, registry: &Registry) {
@@ -76,43 +73,37 @@ async fn check_tokens(hub: &Hub, registry: &Registry) {
 
 /// Cuts streams that have made no progress for `limit`: the server did not poll them, and the
 /// client's kernel acknowledged no byte.
-pub async fn watch_stalls(registry: Registry, limit: Duration, shutdown: CancellationToken) {
-    let watching = async {
-        let mut samples: HashMap<Uuid, ProgressSample> = HashMap::new();
-        loop {
-            sleep((limit / STALL_SAMPLES).max(MIN_SAMPLE_INTERVAL)).await;
+pub async fn watch_stalls(registry: Registry, limit: Duration) {
+    let mut samples: HashMap<Uuid, ProgressSample> = HashMap::new();
+    loop {
+        sleep((limit / STALL_SAMPLES).max(MIN_SAMPLE_INTERVAL)).await;
 
-            let stalled = find_stalled(&registry, &mut samples, limit);
-            if !stalled.is_empty() {
-                registry.cut_where(CutReason::Stalled, |stream| stalled.contains(&stream.id));
-            }
+        let stalled = find_stalled(&registry, &mut samples, limit);
+        if !stalled.is_empty() {
+            registry.cut_where(CutReason::Stalled, |stream| stalled.contains(&stream.id));
         }
-    };
-    shutdown.run_until_cancelled(watching).await;
+    }
 }
 
 /// Cuts the stalled streams of a client early while its other streams wait for memory. Otherwise,
 /// if many machines share a token, a few stalled ones would block the rest for `stall_timeout`.
-pub async fn watch_memory(hub: Arc<Hub>, registry: Registry, shutdown: CancellationToken) {
-    let watching = async {
-        let mut samples = HashMap::new();
-        loop {
-            sleep(BLOCKED_STALL_TIMEOUT / STALL_SAMPLES).await;
+pub async fn watch_memory(hub: Arc<Hub>, registry: Registry) {
+    let mut samples = HashMap::new();
+    loop {
+        sleep(BLOCKED_STALL_TIMEOUT / STALL_SAMPLES).await;
 
-            let mut blocked = hub.page_memory.blocked_clients();
-            blocked.extend(hub.message_memory.blocked_clients());
-            if blocked.is_empty() {
-                samples.clear();
-                continue;
-            }
-
-            let stalled = find_stalled(&registry, &mut samples, BLOCKED_STALL_TIMEOUT);
-            registry.cut_where(CutReason::Stalled, |stream| {
-                stalled.contains(&stream.id) && blocked.contains(&stream.client_id)
-            });
+        let mut blocked = hub.page_memory.blocked_clients();
+        blocked.extend(hub.message_memory.blocked_clients());
+        if blocked.is_empty() {
+            samples.clear();
+            continue;
         }
-    };
-    shutdown.run_until_cancelled(watching).await;
+
+        let stalled = find_stalled(&registry, &mut samples, BLOCKED_STALL_TIMEOUT);
+        registry.cut_where(CutReason::Stalled, |stream| {
+            stalled.contains(&stream.id) && blocked.contains(&stream.client_id)
+        });
+    }
 }
 
 /// The progress of a reader, and since when it has not changed.

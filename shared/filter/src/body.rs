@@ -4,6 +4,8 @@ use crate::json::Json;
 use bytes::Bytes;
 use encoding_rs::Encoding;
 use futures_util::{FutureExt as _, stream};
+use ruzstd::decoding::StreamingDecoder;
+use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -342,12 +344,29 @@ fn decompress(encoding: &str, body: &[u8], max_bytes: usize) -> Result<Bytes, Un
             body,
             BROTLI_BUFFER_BYTES,
         )),
-        "zstd" => read_all(
-            &mut ruzstd::decoding::StreamingDecoder::new(body)
-                .map_err(|_| UnreadableBody::BrokenEncoding)?,
-        ),
+        "zstd" => read_zstd_frames(body, max_bytes),
         _ => Err(UnreadableBody::OtherEncoding),
     }
+}
+
+/// Decompresses all frames of a Zstandard body. The decoder itself stops after one.
+fn read_zstd_frames(mut rest: &[u8], max_bytes: usize) -> Result<Bytes, UnreadableBody> {
+    let mut body = Vec::new();
+    while !rest.is_empty() {
+        match StreamingDecoder::new(&mut rest) {
+            Ok(frame) => body.extend_from_slice(&read_up_to(frame, max_bytes - body.len())?),
+            // A skippable frame holds only metadata.
+            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
+                length,
+                ..
+            })) => {
+                let after_frame = rest.get(length as usize..);
+                rest = after_frame.ok_or(UnreadableBody::BrokenEncoding)?;
+            }
+            Err(_) => return Err(UnreadableBody::BrokenEncoding),
+        }
+    }
+    Ok(body.into())
 }
 
 /// Reads a decoder to its end, but not beyond `max_bytes`.

@@ -1,7 +1,5 @@
 //! The errors in a filter, each with its position.
 
-use std::fmt;
-
 /// What is wrong with one part of a filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{path}: {problem}")]
@@ -13,7 +11,8 @@ pub struct FilterError {
 }
 
 /// Everything that is wrong with a filter. There is at least one error.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct FilterErrors(pub Vec<FilterError>);
 
 impl FilterErrors {
@@ -24,17 +23,3 @@ impl FilterErrors {
         }])
     }
 }
-
-impl fmt::Display for FilterErrors {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (number, error) in self.0.iter().enumerate() {
-            if number > 0 {
-                f.write_str("; ")?;
-            }
-            write!(f, "{error}")?;
-        }
-        Ok(())
-    }
-}
-
-impl std::error::Error for FilterErrors {}

@@ -4,7 +4,6 @@ use crate::document::Document;
 use crate::error::FilterErrors;
 use crate::filter::Filter;
 use crate::short::{ShortForm, Term};
-use std::str::FromStr;
 
 /// What a user searches for, such as `cus_123 type=invoice.paid`. All parts must match.
 ///
@@ -22,22 +21,16 @@ pub struct EventSearch {
 }
 
 /// An event as a search sees it.
-#[derive(Clone, Copy)]
+#[derive(derive_more::Debug, Clone, Copy)]
 pub struct SearchableEvent<'a> {
     /// The id that hooks gave the event, and the provider's id for it.
     pub ids: &'a [&'a str],
     /// The event's content. The caller must have masked the credentials in headers and query.
+    #[debug(skip)]
     pub document: &'a Document,
     /// Says whether the body field with this name holds a credential.
+    #[debug(skip)]
     pub is_credential: &'a dyn Fn(&str) -> bool,
-}
-
-impl std::fmt::Debug for SearchableEvent<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("SearchableEvent")
-            .field("ids", &self.ids)
-            .finish_non_exhaustive()
-    }
 }
 
 impl EventSearch {
@@ -148,21 +141,4 @@ fn is_same(one: &str, other: &str) -> bool {
     one.chars()
         .flat_map(char::to_uppercase)
         .eq(other.chars().flat_map(char::to_uppercase))
-}
-
-impl From<Filter> for EventSearch {
-    fn from(filter: Filter) -> Self {
-        Self {
-            filter: Some(filter),
-            ..Self::default()
-        }
-    }
-}
-
-impl FromStr for EventSearch {
-    type Err = FilterErrors;
-
-    fn from_str(text: &str) -> Result<Self, FilterErrors> {
-        Self::parse(text)
-    }
 }

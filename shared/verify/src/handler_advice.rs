@@ -1,11 +1,10 @@
 //! Advice for users whose handler checks webhooks with the provider's own library. That library can
 //! reject a genuine event that came through the relay, for example if the signature covers the URL.
 
-use crate::config::fields::ValidationReport;
 use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
+use crate::mask::credentials::signed_templates;
 use crate::request::selector::Selector;
-use crate::schemes::template::Template;
 use crate::{Preset, can_sign, preset};
 use serde_json::Value;
 
@@ -94,26 +93,18 @@ fn signing_preset(table: &Table) -> Option<Preset> {
     preset(table.preset?).filter(|preset| can_sign(preset.verifier))
 }
 
-fn templates(table: &Table) -> Vec<Template> {
-    let report = ValidationReport::default();
-    let fields = table.fields(&report);
-    fields.parsed("signed", Template::parse)
-}
-
 fn covers_url(table: &Table) -> bool {
     match table.scheme_type() {
         Some(SchemeType::Twilio | SchemeType::Contentful) => true,
-        _ => templates(table).iter().any(Template::covers_url),
+        _ => signed_templates(table).any(|template| template.covers_url()),
     }
 }
 
 fn covers_form(table: &Table) -> bool {
+    let is_form_field = |field: &Selector| matches!(field, Selector::Form(_));
     match table.scheme_type() {
         Some(SchemeType::Twilio) => true,
-        _ => templates(table)
-            .iter()
-            .flat_map(|template| template.fields())
-            .any(|field| matches!(field, Selector::Form(_))),
+        _ => signed_templates(table).any(|template| template.fields().any(is_form_field)),
     }
 }
 

@@ -26,7 +26,7 @@ mod verdict;
 mod verifier;
 
 pub use config::responses::{Ack, is_active_content};
-pub use config::scheme_type::is_published;
+pub use config::scheme_tree::is_published;
 pub use config::settings::VerifierSettings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};
 pub use handler_advice::{

@@ -1,6 +1,7 @@
 //! The result of verifying a request.
 
 use crate::Secret;
+use crate::config::fields::config_name;
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::time::Duration;
@@ -86,10 +87,7 @@ impl DuplicatePolicy {
 
     /// The value for `duplicates` in the configuration.
     pub fn as_str(self) -> &'static str {
-        Self::NAMES
-            .iter()
-            .find(|(_, policy)| *policy == self)
-            .map_or("", |(name, _)| name)
+        config_name(&Self::NAMES, self)
     }
 }
 

@@ -32,7 +32,7 @@ start_relay() {
   dev=$!
   trap stop_relay EXIT
   for _ in $(seq 900); do
-    grep -q 'The relay is running' "$log" && break
+    grep -q 'Ctrl-C stops everything' "$log" && break
     kill -0 "$dev" 2>/dev/null || { cat "$log" >&2; exit 1; }
     sleep 0.1
   done

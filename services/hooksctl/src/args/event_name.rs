@@ -1,43 +1,26 @@
 //! Events are named by their source and number: `demo/2`.
 
 use crate::error::CommandError;
-use std::fmt;
-use std::str::FromStr;
+use hooks_inspector_api::erasure::EventKey;
 
-/// The name of an event, such as `demo/2`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EventName {
-    pub source: String,
-    pub sequence: i64,
-}
+/// Reads the name of an event, such as `demo/2`.
+pub fn parse(text: &str) -> Result<EventKey, CommandError> {
+    let invalid = || {
+        CommandError::usage(format!(
+            "`{text}` is not an event: write its source and number, such as demo/2"
+        ))
+    };
 
-impl fmt::Display for EventName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.source, self.sequence)
+    let (source, number) = text.split_once('/').ok_or_else(invalid)?;
+    let sequence: i64 = number.parse().map_err(|_| invalid())?;
+    if source.is_empty() || sequence <= 0 {
+        return Err(invalid());
     }
-}
 
-impl FromStr for EventName {
-    type Err = CommandError;
-
-    fn from_str(text: &str) -> Result<Self, CommandError> {
-        let invalid = || {
-            CommandError::usage(format!(
-                "`{text}` is not an event: write its source and number, such as demo/2"
-            ))
-        };
-
-        let (source, number) = text.split_once('/').ok_or_else(invalid)?;
-        let sequence: i64 = number.parse().map_err(|_| invalid())?;
-        if source.is_empty() || sequence <= 0 {
-            return Err(invalid());
-        }
-
-        Ok(Self {
-            source: source.to_owned(),
-            sequence,
-        })
-    }
+    Ok(EventKey {
+        source: source.to_owned(),
+        sequence,
+    })
 }
 
 #[cfg(test)]
@@ -46,7 +29,7 @@ mod tests {
 
     #[test]
     fn events_have_a_source_and_a_number() {
-        let name: EventName = "hooks.system/17".parse().expect("an event");
+        let name = parse("hooks.system/17").expect("an event");
 
         assert_eq!(name.source, "hooks.system");
         assert_eq!(name.sequence, 17);
@@ -63,9 +46,7 @@ mod tests {
             "demo/1..2",
         ] {
             assert!(
-                invalid
-                    .parse::<EventName>()
-                    .is_err_and(|error| error.to_string().contains("demo/2")),
+                parse(invalid).is_err_and(|error| error.to_string().contains("demo/2")),
                 "{invalid}"
             );
         }

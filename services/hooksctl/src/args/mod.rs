@@ -1,5 +1,6 @@
 //! Options and argument types that several commands share.
 
+mod config_file;
 mod data;
 pub mod event_name;
 mod filter;
@@ -17,6 +18,7 @@ pub mod state;
 mod tests;
 pub mod value;
 
+pub use config_file::ConfigFile;
 pub use data::read_data;
 pub use filter::Where;
 pub use global::Global;

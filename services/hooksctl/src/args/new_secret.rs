@@ -2,7 +2,6 @@
 
 use super::value;
 use crate::error::CommandError;
-use hooks_core::ExposeSecret as _;
 use std::path::PathBuf;
 
 /// Where a new secret comes from.
@@ -22,11 +21,6 @@ pub struct NewSecret {
 impl NewSecret {
     /// Reads the secret of `--secret-file`, if that option is given.
     pub fn read(&self) -> Result<Option<String>, CommandError> {
-        let Some(path) = &self.secret_file else {
-            return Ok(None);
-        };
-
-        let secret = value::secret_file(path)?;
-        Ok(Some(secret.expose_secret().to_owned()))
+        value::optional_secret(self.secret_file.as_deref())
     }
 }

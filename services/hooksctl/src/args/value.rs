@@ -64,6 +64,12 @@ pub fn secret_file(path: &Path) -> Result<Secret, CommandError> {
     Ok(secret)
 }
 
+/// Reads `--secret-file`, if that option is given, for a request to the inspector.
+pub fn optional_secret(path: Option<&Path>) -> Result<Option<String>, CommandError> {
+    let secret = path.map(secret_file).transpose()?;
+    Ok(secret.map(|secret| secret.expose_secret().to_owned()))
+}
+
 fn prompt_for_secret() -> std::io::Result<Secret> {
     let terminal = console::Term::stderr();
     terminal.write_str("Secret (hidden): ")?;

@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use hooks_subscribe_api::{ListQuery, Order};
+use hooks_subscribe_api::ListQuery;
 
 /// The pages of one source's export, oldest first.
 ///
@@ -26,20 +26,14 @@ impl ExportPages {
         source: &str,
         query: &ListQuery,
     ) -> Result<Option<Self>> {
-        let whole_range = |order| ListQuery {
+        let whole_range = ListQuery {
             q: None,
-            order: Some(order),
             ..query.clone()
         };
-        let first = endpoint
-            .first(source, whole_range(Order::OldestFirst))
-            .await?;
-        let last = endpoint
-            .first(source, whole_range(Order::NewestFirst))
-            .await?;
-        let (Some(first), Some(last)) = (first, last) else {
+        let Some(ends) = endpoint.ends(source, &whole_range).await? else {
             return Ok(None);
         };
+        let (first, last) = ends.into_inner();
 
         let first_page = ListQuery {
             after: Some(first - 1),

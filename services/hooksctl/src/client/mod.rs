@@ -14,8 +14,9 @@ pub mod stream;
 mod subscribe;
 
 pub use failure::{Rejection, cause, create_token, no_response, not_running, unreachable};
-pub use inspector::{Inspector, RejectedLookup};
+pub use inspector::Inspector;
 pub use pages::Pages;
+pub use subscribe::range_query;
 
 use crate::error::CommandError;
 use crate::output::{Hint, with_commands};

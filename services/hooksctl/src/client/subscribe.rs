@@ -37,6 +37,16 @@ pub struct ExportPage {
     pub next: Option<ListQuery>,
 }
 
+/// The query for the events with these numbers, oldest first.
+pub fn range_query(range: &RangeInclusive<i64>) -> ListQuery {
+    ListQuery {
+        after: Some(range.start() - 1),
+        before: range.end().checked_add(1),
+        order: Some(Order::OldestFirst),
+        ..ListQuery::default()
+    }
+}
+
 impl Endpoint {
     /// How many events of a source follow `after`. Sequences are consecutive unless a restore or a
     /// failover has left a gap, so this asks the service only if the distance could include a gap.
@@ -98,20 +108,26 @@ impl Endpoint {
         range: &RangeInclusive<i64>,
         filter: Option<&Filter>,
     ) -> Result<Option<RangeInclusive<i64>>> {
-        let oldest_first = ListQuery {
-            after: Some(range.start() - 1),
-            before: range.end().checked_add(1),
-            order: Some(Order::OldestFirst),
+        let query = ListQuery {
             filter: filter.map(Filter::to_string),
-            ..ListQuery::default()
+            ..range_query(range)
         };
-        let newest_first = ListQuery {
-            order: Some(Order::NewestFirst),
-            ..oldest_first.clone()
+        self.ends(source, &query).await
+    }
+
+    /// The oldest and the newest event in the list that the query describes.
+    pub async fn ends(
+        &self,
+        source: &str,
+        query: &ListQuery,
+    ) -> Result<Option<RangeInclusive<i64>>> {
+        let ordered = |order| ListQuery {
+            order: Some(order),
+            ..query.clone()
         };
 
-        let first = self.first(source, oldest_first).await?;
-        let last = self.first(source, newest_first).await?;
+        let first = self.first(source, ordered(Order::OldestFirst)).await?;
+        let last = self.first(source, ordered(Order::NewestFirst)).await?;
         match (first, last) {
             (Some(first), Some(last)) => Ok(Some(first..=last)),
             _ => Ok(None),
@@ -191,7 +207,11 @@ impl Endpoint {
     }
 
     /// Fetches an event in two forms: as the stream has it, and with its deliveries and duplicates.
-    pub async fn event(&self, source: &str, sequence: i64) -> Result<(Message, EventDetail)> {
+    pub async fn event(
+        &self,
+        source: &str,
+        sequence: i64,
+    ) -> Result<(Message, EventDetail<'static>)> {
         let about = format!("event {source}/{sequence}");
         let url = self.url(&["subscribe", source, "events", &sequence.to_string()]);
         let json: Box<RawValue> = self.get(url, &about).await?;

@@ -1,5 +1,6 @@
 //! `hooksctl dev`: runs the whole relay on this machine, with its own database.
 
+use crate::args::ConfigFile;
 use crate::dev::postgres::{self, Consent};
 use crate::dev::{Console, DEFAULT_BASE_PORT, Dev};
 use crate::error::{CommandError, Exit};
@@ -18,15 +19,8 @@ use std::path::PathBuf;
 /// HOOKS_DATABASE_URL is set, it uses that database instead.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Configuration file
-    #[arg(
-        long,
-        env = "HOOKS_CONFIG",
-        default_value = "hooks.yaml",
-        value_name = "FILE",
-        hide_env = true
-    )]
-    config: PathBuf,
+    #[command(flatten)]
+    config: ConfigFile,
     /// First of four ports; 0 for free ones [default: 8080]
     ///
     /// They are for ingest, subscribe, inspector and push-worker. The administration ports are 1000
@@ -72,7 +66,7 @@ pub(crate) async fn run(args: Args) -> Result<()> {
         return print_postgresql_folder(args.download()).await;
     }
 
-    let config = absolute(args.config.clone())?;
+    let config = absolute(args.config.path.clone())?;
     if args.from_cargo {
         DevLauncher::Cargo.use_in_hints();
     } else {

@@ -11,6 +11,7 @@ pub mod store;
 use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::{Hint, hooksctl, with_commands};
+use crate::platform::non_empty_variable;
 use anyhow::Result;
 use hooks_core::Secret;
 use hooks_core::db::{
@@ -59,10 +60,6 @@ fn dev_keys_file() -> Option<PathBuf> {
     folder.secret_keys_file()
 }
 
-fn non_empty_variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|text| !text.is_empty())
-}
-
 /// Parses the database's URL. If there is none, the error says how to set it.
 pub fn target() -> Result<DatabaseTarget> {
     let Some(url) = url() else {
@@ -93,10 +90,11 @@ pub(crate) async fn connect_to(
     })
 }
 
-/// Fails unless this build supports the database's schema.
-pub(crate) async fn expect_schema(connection: &Connection) -> Result<()> {
-    match check_schema(connection).await.map_err(failed)? {
-        SchemaState::Fits => Ok(()),
+/// Connects, and fails unless this build supports the database's schema.
+pub(crate) async fn connect_checked(options: ConnectionOptions) -> Result<Connection> {
+    let connection = connect(options).await?;
+    match check_schema(&connection).await.map_err(failed)? {
+        SchemaState::Fits => Ok(connection),
         state => {
             let message = state.problem(hooksctl!("migrate")).unwrap_or_default();
             Err(CommandError::failed(message).into())

@@ -17,7 +17,7 @@ const BASE_PORTS: RangeInclusive<u16> = 1024..=64_000;
 const SERVICE_ORDER: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 
 /// A service's two ports. 0 means any free port.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Ports {
     pub listen: u16,
     pub admin: u16,
@@ -26,10 +26,7 @@ pub struct Ports {
 /// Returns a service's ports, counted from `base`. A `base` of 0 selects any free ports.
 pub fn for_service(base: u16, service: &str) -> Ports {
     if base == 0 {
-        return Ports {
-            listen: 0,
-            admin: 0,
-        };
+        return Ports::default();
     }
 
     let index = SERVICE_ORDER

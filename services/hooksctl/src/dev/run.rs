@@ -15,6 +15,7 @@ use crate::client::{Endpoint, ServiceKind};
 use crate::discovery::{RENEWAL, URLS, sign_in_link};
 use crate::forwarding::RenewalSecrets;
 use crate::output::Hint;
+use crate::platform::non_empty_variable;
 use anyhow::{Context, Result};
 use hooks_core::Secret;
 use hooks_core::secrets::sealed::Keyring;
@@ -119,9 +120,7 @@ impl Dev {
     /// Starts the database, or uses `HOOKS_DATABASE_URL`, and migrates the schema. Returns the
     /// database URL with which it has migrated.
     async fn start_database(&mut self) -> Result<Secret> {
-        if let Ok(url) = std::env::var("HOOKS_DATABASE_URL")
-            && !url.is_empty()
-        {
+        if let Some(url) = non_empty_variable("HOOKS_DATABASE_URL") {
             self.console
                 .show_step("using the database of HOOKS_DATABASE_URL");
             let url = Secret::from(url);
@@ -205,12 +204,8 @@ impl Dev {
             browser_url: &browser_url,
         };
 
-        if self.console.is_verbose() {
-            welcome::show_all(self.console, self.folder.path(), &welcome, tokens);
-        } else {
-            welcome::show(self.console, &welcome);
-            self.feed = feed.map(|feed| tokio::spawn(feed.run(self.console)));
-        }
+        welcome::show(self.console, &welcome);
+        self.feed = feed.map(|feed| tokio::spawn(feed.run(self.console)));
         Ok(())
     }
 
@@ -294,10 +289,10 @@ impl Dev {
     }
 
     fn secret_keys(&self) -> Result<Secret> {
-        Ok(match std::env::var("HOOKS_SECRET_KEYS") {
-            Ok(keys) if !keys.is_empty() => Secret::from(keys),
-            _ => secrets::secret_keys(&self.folder)?,
-        })
+        match non_empty_variable("HOOKS_SECRET_KEYS") {
+            Some(keys) => Ok(Secret::from(keys)),
+            None => secrets::secret_keys(&self.folder),
+        }
     }
 
     fn warn_about_secrets(&self, file: &ConfigFile) {

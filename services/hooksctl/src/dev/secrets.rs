@@ -9,15 +9,13 @@ use base64::engine::general_purpose::STANDARD;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::secrets::token;
 use hooks_core::{ExposeSecret as _, Secret};
-use rand::RngCore;
+use rand::random;
 use std::collections::BTreeMap;
 
 /// The superuser's name in the password file.
 pub const SUPERUSER: &str = "postgres";
 /// The file with the demo source's secret.
 pub const DEMO_SECRET: &str = "demo_secret";
-/// [`abbreviated`] reveals no characters of a token up to this length.
-const SHORT_TOKEN_BYTES: usize = 20;
 
 /// The passwords of the database's roles.
 #[derive(Debug, Clone)]
@@ -31,7 +29,7 @@ impl Passwords {
         let text = folder.read_or_create("passwords", || {
             names
                 .iter()
-                .map(|name| format!("{name} {}\n", hex::encode(random::<24>())))
+                .map(|name| format!("{name} {}\n", hex::encode(random::<[u8; 24]>())))
                 .collect()
         })?;
 
@@ -90,18 +88,6 @@ impl Tokens {
     }
 }
 
-/// Shortens a token to its beginning and end, so that its owner can recognise it.
-pub fn abbreviated(token: &Secret) -> String {
-    let text = token.expose_secret();
-    if text.len() > SHORT_TOKEN_BYTES
-        && let Some(head) = text.get(..6)
-        && let Some(tail) = text.get(text.len() - 3..)
-    {
-        return format!("{head}…{tail}");
-    }
-    "…".to_owned()
-}
-
 /// Returns `HOOKS_SECRET_KEYS` for the services. Creates a key on first use.
 pub fn secret_keys(folder: &Folder) -> Result<Secret> {
     let text = folder.read_or_create(SECRET_KEYS, || {
@@ -113,15 +99,9 @@ pub fn secret_keys(folder: &Folder) -> Result<Secret> {
 /// Creates the secret of the source `demo`, if it is missing.
 pub fn ensure_demo_secret(folder: &Folder) -> Result<()> {
     folder.read_or_create(DEMO_SECRET, || {
-        format!("whsec_{}\n", STANDARD.encode(random::<24>()))
+        format!("whsec_{}\n", STANDARD.encode(random::<[u8; 24]>()))
     })?;
     Ok(())
-}
-
-fn random<const N: usize>() -> [u8; N] {
-    let mut bytes = [0; N];
-    rand::rng().fill_bytes(&mut bytes);
-    bytes
 }
 
 #[cfg(test)]
@@ -173,15 +153,5 @@ mod tests {
             lookup(&file, "publish").as_deref(),
             Some(tokens.publish.expose_secret())
         );
-    }
-
-    #[test]
-    fn abbreviation_shows_only_the_ends_of_a_token() {
-        let token = token::mint();
-
-        let short = abbreviated(&token);
-
-        assert_eq!(short.chars().count(), 10);
-        assert!(token.expose_secret().starts_with(&short[..6]));
     }
 }

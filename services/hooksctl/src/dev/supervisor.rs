@@ -208,22 +208,34 @@ impl Supervisor {
         }
 
         if let Some(stdout) = child.stdout.take() {
-            tokio::spawn(relay_output(
-                plan.name,
-                stdout,
-                self.console,
-                self.announced.clone(),
-            ));
+            self.relay_output(stdout);
         }
         if let Some(stderr) = child.stderr.take() {
-            tokio::spawn(relay_output(
-                plan.name,
-                stderr,
-                self.console,
-                self.announced.clone(),
-            ));
+            self.relay_output(stderr);
         }
         Ok(child)
+    }
+
+    /// Starts a task that prints the service's output and looks for the line with its addresses.
+    fn relay_output(&self, pipe: impl AsyncRead + Unpin + Send + 'static) {
+        let name = self.plan.name;
+        let console = self.console;
+        let announced = self.announced.clone();
+
+        tokio::spawn(async move {
+            let mut reader = BufReader::new(pipe);
+            let mut line = Vec::new();
+
+            while let Ok(1..) = reader.read_until(b'\n', &mut line).await {
+                let text = String::from_utf8_lossy(&line);
+                let text = text.trim_end();
+                if let Some(addresses) = announcement(text) {
+                    announced.send_replace(Some(addresses));
+                }
+                logs::show(console, name, text);
+                line.clear();
+            }
+        });
     }
 
     /// Returns the ports to listen on. With `--ports 0`, a restarted service keeps the ports that
@@ -307,27 +319,6 @@ fn describe(status: &std::io::Result<ExitStatus>) -> String {
     match status {
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
-    }
-}
-
-/// Prints a service's output and looks for the line with its addresses.
-async fn relay_output(
-    name: &'static str,
-    pipe: impl AsyncRead + Unpin,
-    console: Console,
-    announced: watch::Sender<Option<ServiceAddresses>>,
-) {
-    let mut reader = BufReader::new(pipe);
-    let mut line = Vec::new();
-
-    while let Ok(1..) = reader.read_until(b'\n', &mut line).await {
-        let text = String::from_utf8_lossy(&line);
-        let text = text.trim_end();
-        if let Some(addresses) = announcement(text) {
-            announced.send_replace(Some(addresses));
-        }
-        logs::show(console, name, text);
-        line.clear();
     }
 }
 

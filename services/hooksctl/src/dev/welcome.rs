@@ -2,12 +2,10 @@
 
 use super::config::ConfigFile;
 use super::console::Console;
-use super::secrets::{Tokens, abbreviated};
 use super::services::Services;
 use crate::output::{Colour, Hint, Mark, hooksctl, is_unicode, launcher_command, stdout_width};
 use console::measure_text_width;
 use hooks_core::ExposeSecret as _;
-use std::path::Path;
 use std::time::Duration;
 
 /// The width of the welcome message in a wide terminal or a file.
@@ -21,7 +19,6 @@ pub struct Urls {
     pub ingest: String,
     subscribe: String,
     pub inspector: String,
-    push_worker: String,
     /// The port of the database, if `dev` runs it itself.
     database: Option<u16>,
 }
@@ -32,7 +29,6 @@ impl Urls {
             ingest: service_url(services, "ingest"),
             subscribe: service_url(services, "subscribe"),
             inspector: service_url(services, "inspector"),
-            push_worker: service_url(services, "push-worker"),
             database,
         }
     }
@@ -120,6 +116,15 @@ fn show_addresses(console: Console, welcome: &Welcome<'_>) {
     let browser_url = console.paint(Colour::Strong, welcome.browser_url);
     show_row(console, "Open", &browser_url, remark);
 
+    if console.is_verbose() {
+        show_row(console, "Ingest", &welcome.urls.ingest, "");
+        show_row(console, "Subscribe", &welcome.urls.subscribe, "");
+        if let Some(port) = welcome.urls.database {
+            let url = format!("postgres://postgres@127.0.0.1:{port}/hooks");
+            show_row(console, "Database", &url, "password in .hooks/passwords");
+        }
+    }
+
     let file_name = welcome.file.path().file_name().unwrap_or_default();
     let mut config = file_name.to_string_lossy().into_owned();
     if welcome.file.is_new {
@@ -179,53 +184,4 @@ fn with_remark(text: &str, remark: &str) -> String {
     } else {
         format!("{text}{:gap$}{remark}", "")
     }
-}
-
-/// Prints all addresses and tokens, for `--verbose`.
-pub fn show_all(console: Console, folder: &Path, welcome: &Welcome<'_>, tokens: &Tokens) {
-    let urls = welcome.urls;
-    let source = welcome.file.example_source();
-    let label = |text: &str| console.paint(Colour::Faint, &format!("  {text:<12}"));
-
-    for line in welcome.late_services {
-        console.warn(&format!("not ready yet: {line}"));
-    }
-
-    console.line("");
-    console.line(&console.paint(
-        Colour::Good,
-        "The relay is running. Ctrl-C stops it; the data stays.",
-    ));
-    console.line("");
-
-    console.line(&format!(
-        "{}{}/ingest/{source}",
-        label("ingest"),
-        urls.ingest
-    ));
-    console.line(&format!(
-        "{}{}/subscribe/{source}",
-        label("subscribe"),
-        urls.subscribe
-    ));
-    console.line(&format!("{}{}", label("inspector"), welcome.browser_url));
-    console.line(&format!("{}{}", label("push-worker"), urls.push_worker));
-
-    if let Some(port) = urls.database {
-        let text =
-            format!("postgres://postgres@127.0.0.1:{port}/hooks (password in .hooks/passwords)");
-        console.line(&format!("{}{text}", label("database")));
-    }
-
-    console.line(&format!(
-        "{}listener {}, admin {} in {}; hooksctl uses them in this folder",
-        label("tokens"),
-        abbreviated(&tokens.listener),
-        abbreviated(&tokens.admin),
-        folder.join(crate::discovery::TOKENS).display()
-    ));
-    if let Some(command) = Hint::extend_path() {
-        console.line(&format!("{}{command}", label("hooksctl")));
-    }
-    console.line("");
 }

@@ -7,7 +7,7 @@
 use super::profile::DEV;
 use super::{printable, profile, quoted, role};
 use crate::compose;
-use crate::platform::{HAS_DEV, shell};
+use crate::platform::{HAS_DEV, non_empty_variable, shell};
 use hooks_inspector_api::Role;
 use std::fmt;
 use std::sync::OnceLock;
@@ -45,10 +45,7 @@ fn is_cargo_dev() -> bool {
 /// What the user types instead of `hooksctl`, if a launcher has set `HOOKS_COMMAND`, as the npm
 /// package does.
 pub fn launcher_command() -> Option<String> {
-    let command = std::env::var("HOOKS_COMMAND").ok()?;
-    if command.is_empty() {
-        return None;
-    }
+    let command = non_empty_variable("HOOKS_COMMAND")?;
     Some(printable(&command).to_string())
 }
 

@@ -33,7 +33,7 @@ impl Screen {
 
     /// Creates a screen that has a status line on a terminal.
     pub fn with_status(json: bool) -> Self {
-        let screen = Self::plain(json);
+        let mut screen = Self::plain(json);
         if !stderr_is_terminal() {
             return screen;
         }
@@ -43,7 +43,8 @@ impl Screen {
             bar.set_style(style);
         }
         bar.enable_steady_tick(SPINNER_INTERVAL);
-        screen.with_bar(bar)
+        screen.bar = bar;
+        screen
     }
 
     /// Creates a screen whose status line stands still, so that the user can type after it.
@@ -58,7 +59,7 @@ impl Screen {
 
     /// Creates a screen that has a progress bar of `total` steps on a terminal.
     pub fn with_progress(json: bool, total: u64) -> Self {
-        let screen = Self::plain(json);
+        let mut screen = Self::plain(json);
         if !stderr_is_terminal() {
             return screen;
         }
@@ -68,12 +69,8 @@ impl Screen {
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
-        screen.with_bar(bar)
-    }
-
-    fn with_bar(mut self, bar: ProgressBar) -> Self {
-        self.bar = bar;
-        self
+        screen.bar = bar;
+        screen
     }
 
     /// Prints one line of data.

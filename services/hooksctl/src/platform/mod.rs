@@ -25,7 +25,13 @@ pub enum Access {
     Default,
 }
 
-fn path_variable(name: &str) -> Option<PathBuf> {
+/// Reads an environment variable. An empty one counts as not set.
+pub fn non_empty_variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|text| !text.is_empty())
+}
+
+/// Like [`non_empty_variable`], but for a path, which need not be UTF-8.
+pub fn path_variable(name: &str) -> Option<PathBuf> {
     std::env::var_os(name)
         .filter(|value| !value.is_empty())
         .map(PathBuf::from)

@@ -171,24 +171,6 @@ async fn verify_finds_a_changed_body() {
 }
 
 #[tokio::test]
-async fn sources_are_listed_with_their_last_sequence() {
-    let relay = stream_relay("").await;
-    store_demo(&relay, "one", b"1").await;
-
-    let list = ctl(&relay.db, &["sources", "list", "--json"])
-        .await
-        .expect_success();
-
-    let demo = list
-        .stdout
-        .lines()
-        .map(|line| serde_json::from_str::<Value>(line).expect(line))
-        .find(|source| source["name"] == "demo")
-        .expect("in the list");
-    assert_eq!(demo["last_sequence"], 1);
-}
-
-#[tokio::test]
 async fn unsupported_schema_is_reported_with_a_solution() {
     let cluster = Cluster::shared().await;
     let empty = TestDb::empty_on(&cluster).await;
@@ -196,7 +178,7 @@ async fn unsupported_schema_is_reported_with_a_solution() {
     for command in [
         &["tokens", "list"][..],
         &["admin", "check-bodies"],
-        &["sources", "list"],
+        &["sources", "set-secret", "demo", "--from-provider"],
     ] {
         let output = ctl(&empty, command).await;
         assert_says(&output, 1, &["no schema hooks_relay", "hooksctl migrate"]);

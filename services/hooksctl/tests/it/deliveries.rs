@@ -5,6 +5,7 @@ use crate::support::relay::{
     wait_for_deliveries, whole_relay,
 };
 use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::relay::ADMIN;
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
@@ -335,4 +336,29 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         .expect_success();
     assert_says(&all, 0, &["2 events of demo to a: 2 delivered"]);
     wait_for_deliveries(&relay, "a", "delivered", 2, 2).await;
+}
+
+#[tokio::test]
+async fn event_is_called_deleted_only_if_the_inspector_has_none() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
+    store_demo(&relay, "one", b"{}").await;
+    let id = &wait_for_deliveries(&relay, "a", "delivered", 1, 1).await[0];
+
+    // The receiver plays an inspector that has the delivery, but not its event.
+    let path = format!("/api/deliveries/{id}");
+    let delivery = relay.get(ADMIN, &path).await.text();
+    receiver.respond(&path, Script::status(200).body(delivery));
+
+    for (status, expected) in [(404, "deleted, received"), (500, "type unknown, received")] {
+        receiver.respond("/api/events/demo/1", Script::status(status));
+        let output = as_admin(&relay)
+            .run_with(
+                &["deliveries", "show", id],
+                &[("HOOKS_INSPECTOR", &receiver.url(""))],
+            )
+            .await;
+        assert!(output.stdout.contains(expected), "{output:?}");
+    }
 }

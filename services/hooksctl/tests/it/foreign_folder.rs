@@ -119,7 +119,7 @@ async fn address_from_the_folder_gets_only_the_token_of_the_folder() {
         0o600,
     );
     let output = repository
-        .run(&["sources", "list", "--profile", "a"], &[])
+        .run(&["tokens", "list", "--profile", "a"], &[])
         .await;
     assert_says(&output, 4, &["rejects the token"]);
 }

@@ -2,8 +2,8 @@
 
 use crate::support::dev::{Project, stop};
 use crate::support::managed_sources::{SECRET, assert_prints, ctl, elsewhere, listed_status};
-use crate::support::relay::assert_says;
-use hooks_testkit::receiver::Receiver;
+use crate::support::relay::{as_admin, assert_says, push_relay, store_demo};
+use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 
 #[tokio::test]
@@ -141,9 +141,17 @@ async fn update_delete_and_restore(project: &Project) {
 
 async fn turn_managed_sources_off(project: &Project) {
     let file = project.read("hooks.yaml").expect("hooks.yaml");
-    std::fs::write(project.path("off.yaml"), file + "managed_sources: false\n").expect("write");
-    let output = ctl(project, "sources list --config off.yaml").await;
-    assert_prints(&output, "managed_sources: false");
+    std::fs::write(
+        project.path("hooks.yaml"),
+        file + "managed_sources: false\n",
+    )
+    .expect("write");
+
+    until(TIMEOUT, "the inspector's reload", async || {
+        let list = ctl(project, "sources list").await.stdout;
+        list.contains("managed_sources: false")
+    })
+    .await;
 }
 
 /// `auto` signs with the managed secret, but never the output of a script.
@@ -178,4 +186,44 @@ async fn sign_for_a_receiver(project: &Project) {
         .await;
         assert_says(&output, 2, &["never signed as the provider"]);
     }
+}
+
+#[tokio::test]
+async fn sources_are_listed_with_their_last_sequence() {
+    let relay = push_relay("").await;
+    store_demo(&relay, "one", b"1").await;
+
+    let sources = as_admin(&relay).json(&["sources", "list"]).await;
+
+    let demo = sources.iter().find(|source| source["name"] == "demo");
+    assert_eq!(demo.expect("in the list")["last_sequence"], 1);
+}
+
+#[tokio::test]
+async fn leaked_secret_is_replaced_although_the_backlog_cannot_be_counted() {
+    let relay = push_relay("").await;
+    let add = ["sources", "add", "github", "--generate-secret"];
+    let source = as_admin(&relay).json(&add).await.remove(0);
+
+    // The receiver plays an inspector that can only set the secret.
+    let inspector = Receiver::start().await;
+    let path = "/api/sources/github/secret";
+    inspector.respond(path, Script::status(200).body(source.to_string()));
+    inspector.respond_elsewhere(Script::status(500));
+
+    let output = as_admin(&relay)
+        .run_with(
+            &[
+                "sources",
+                "set-secret",
+                "github",
+                "--generate-secret",
+                "--now",
+            ],
+            &[("HOOKS_INSPECTOR", &inspector.url(""))],
+        )
+        .await;
+
+    assert_says(&output, 0, &["cannot count", "Set the secret of"]);
+    assert_eq!(inspector.requests_to(path)[0].json()["overlap_seconds"], 0);
 }

@@ -2,8 +2,10 @@
 
 use crate::support::relay::{as_listener, assert_says};
 use crate::support::replay::{bodies, with_old_events};
-use hooks_testkit::port;
+use hooks_testkit::gate::Gate;
+use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
+use hooks_testkit::{TIMEOUT, port};
 
 #[tokio::test]
 async fn events_are_selected_by_number_range_time_and_provider_id() {
@@ -121,4 +123,25 @@ async fn unreachable_target_stops_replay_and_the_rest_is_listed() {
         5,
         &["nothing is listening on port", "replay demo/1..3 --to"],
     );
+}
+
+#[tokio::test]
+async fn rest_is_listed_if_the_next_event_cannot_be_fetched() {
+    // These are more events than `replay` fetches in advance.
+    let (relay, receiver) = with_old_events(12).await;
+    let gate = Gate::closed();
+    receiver.respond("/hook", Script::status(200).after(gate.clone()));
+    let hooksctl = as_listener(&relay);
+    let args = ["replay", "-y", "demo/1..12", "--to", &receiver.url("/hook")];
+
+    let kill_subscribe = async {
+        receiver.wait_for(1, TIMEOUT).await;
+        relay.subscribe().signal(Signal::Kill);
+        relay.subscribe().wait_exit(TIMEOUT).await;
+        gate.open();
+    };
+    let (output, ()) = tokio::join!(hooksctl.run(&args), kill_subscribe);
+
+    let next = receiver.requests().len() + 1;
+    assert_says(&output, 5, &[&format!("replay demo/{next}..12 --to")]);
 }

@@ -38,7 +38,7 @@ async fn start_installed(project: &Project, programs: &Path) -> Service {
         .dir(project.0.path())
         .with_postgresql()
         .start();
-    dev.wait_log("The relay is running", START).await;
+    dev.wait_log(RUNNING, START).await;
     dev
 }
 

@@ -2,7 +2,7 @@
 
 use crate::support::doctor::{CheckResult, doctor, registered_relay, results};
 use crate::support::relay::{
-    add_subscription, as_admin, store_demo, stream_relay, wait_for_deliveries, whole_relay,
+    add_subscription, as_admin, store_demo, stream_relay, wait_for_deliveries, whole_relay, yaml,
 };
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, request};
@@ -327,24 +327,17 @@ async fn wrong_clock_of_ingest_is_detected() {
 async fn list_names_a_removed_source_with_subscriptions() {
     let relay = whole_relay("").await;
     add_subscription(&relay, "shop", "http://127.0.0.1:9/", &[]).await;
-    let url = relay.db.url();
-    let more = [
-        ("HOOKS_DATABASE_URL", url.as_str()),
-        ("HOOKS_SERVER", &relay.url(Program::Subscribe)),
-        ("HOOKS_INGEST", &relay.url(Program::Ingest)),
-    ];
 
     let listed = as_admin(&relay)
-        .run_with(&["sources", "list"], &more)
+        .run(&["sources", "list"])
         .await
         .expect_success();
     assert!(!listed.stdout.contains("hooks.yaml"), "{}", listed.stdout);
 
-    relay
-        .config
-        .rewrite("sources:\n  other: {verifier: github, secret: a-secret-of-the-tests}\n");
+    relay.config.rewrite(&yaml("").replace("demo:", "other:"));
+    relay.inspector().reload().await;
     let listed = as_admin(&relay)
-        .run_with(&["sources", "list"], &more)
+        .run(&["sources", "list"])
         .await
         .expect_success();
     assert!(

@@ -456,7 +456,7 @@ async fn command_of_the_first_page_sends_the_first_event() {
 async fn link_of_dev_signs_in_once_and_is_in_no_log() {
     let project = Project::new();
     let dev = project.start(&["--verbose"]).await;
-    let first = url_after(&dev, "inspector  ").await;
+    let first = url_after(&dev, "Open").await;
 
     let response = enter(&first).await;
     assert_eq!(response.status, 303, "{}", response.text());

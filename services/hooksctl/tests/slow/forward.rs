@@ -9,6 +9,7 @@ use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, port, until};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 #[tokio::test]
 async fn first_run_starts_with_new_events_and_the_next_one_where_it_began() {
@@ -123,6 +124,28 @@ async fn unreachable_target_is_reported_once_and_gets_the_event_later() {
     let logs = interrupt(forward).await;
     assert_eq!(logs.matches("nothing is listening").count(), 1, "{logs}");
     assert!(!logs.contains("hunter2"), "{logs}");
+}
+
+#[tokio::test]
+async fn long_outage_does_not_use_up_the_retries() {
+    let relay = stream_relay("").await;
+    let free = port::free();
+    store_demo(&relay, "one", b"1").await;
+    let to = format!("127.0.0.1:{free}/hook");
+
+    let forward = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &to, "--after", "0"])
+        .start();
+    forward.wait_log("nothing is listening", TIMEOUT).await;
+
+    // Time itself is the condition here: the outage must outlast the 10 s for retries.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    let receiver = Receiver::start_on(([127, 0, 0, 1], free).into()).await;
+    let starting = Script::status(500).body("still starting");
+    receiver.respond_in_turn("/hook", [starting, Script::status(200)]);
+
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 1)).await;
+    assert_eq!(bodies(&receiver), ["1", "1"]);
 }
 
 #[tokio::test]

@@ -68,12 +68,12 @@ fn status_in(output: Output, name: &str) -> String {
     format!("{} {}", source["status"], source["managed_by"]).replace('"', "")
 }
 
-/// The status and `managed_by` of a source. The database and the inspector must agree.
+/// The status and `managed_by` of a source. They must be the same in the folder and elsewhere.
 pub async fn listed_status(project: &Project, name: &str) -> String {
-    let from_database = status_in(ctl(project, "sources list --json").await, name);
-    let from_inspector = status_in(elsewhere(project, "sources list --json", "").await, name);
-    assert_eq!(from_database, from_inspector);
-    from_database
+    let in_folder = status_in(ctl(project, "sources list --json").await, name);
+    let outside = status_in(elsewhere(project, "sources list --json", "").await, name);
+    assert_eq!(in_folder, outside);
+    in_folder
 }
 
 pub async fn database(project: &Project) -> tokio_postgres::Client {

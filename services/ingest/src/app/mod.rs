@@ -151,7 +151,7 @@ pub async fn build(
     let stopping = runtime.shutdown.clone();
 
     let metrics = Metrics::register(&runtime.metrics);
-    let notifier = Notifier::start(target.clone(), "hooks-ingest notify");
+    let notifier = Notifier::start(target.clone());
     let live = LiveSources::new(&config, pool.clone(), keys.clone());
     let sources = CurrentSources::new(live.clone(), max_body_size);
     let outages = Outages::new(target.clone(), metrics.clone(), dependencies.clock.clone());

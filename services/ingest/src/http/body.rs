@@ -1,6 +1,7 @@
 //! Reads a request body and enforces the source's size limit, the process's memory budget and a
 //! minimum rate.
 
+use crate::http::error::IngestError;
 use actix_web::web::{Bytes, Payload};
 use futures_util::StreamExt;
 use hooks_core::server::budget::{OutOfMemory, Reservation};
@@ -16,34 +17,15 @@ const BYTES_PER_SECOND: u64 = 64 * 1024;
 /// so uploads would use twice the budget.
 const MAX_HEAP_BYTES: usize = 128 << 10;
 
-/// Why a body could not be read.
-#[derive(Debug, PartialEq, Eq)]
-pub enum BodyError {
-    /// The body is larger than the source's `limit`, which is in bytes.
-    TooLarge { limit: u64 },
-    /// The request was dropped, because other requests needed the memory.
-    Displaced,
-    /// The framing is invalid, or the sender closed the connection.
-    Broken(String),
-    /// The body arrived more slowly than the minimum rate.
-    TooSlow,
-}
-
-impl From<OutOfMemory> for BodyError {
-    fn from(_: OutOfMemory) -> Self {
-        Self::Displaced
-    }
-}
-
 /// Reads the whole body. `declared_length` is the `Content-Length`, if the request has one.
 pub async fn read(
     payload: &mut Payload,
     declared_length: Option<u64>,
     limit: u64,
     memory: &Reservation,
-) -> Result<Bytes, BodyError> {
+) -> Result<Bytes, IngestError> {
     if declared_length.is_some_and(|length| length > limit) {
-        return Err(BodyError::TooLarge { limit });
+        return Err(IngestError::TooLarge { limit });
     }
 
     let began = Instant::now();
@@ -54,14 +36,17 @@ pub async fn read(
     loop {
         let earned_time = Duration::from_secs(body.len() as u64 / BYTES_PER_SECOND);
         let chunk = match timeout_at(began + GRACE + earned_time, payload.next()).await {
-            Err(_) => return Err(BodyError::TooSlow),
+            Err(_) => return Err(IngestError::TooSlow),
             Ok(None) => return Ok(body.freeze()),
-            Ok(Some(Err(error))) => return Err(BodyError::Broken(error.to_string())),
+            Ok(Some(Err(error))) => {
+                log::debug!("cannot read a request body: {error}");
+                return Err(IngestError::BrokenBody);
+            }
             Ok(Some(Ok(chunk))) => chunk,
         };
 
         if body.len() as u64 + chunk.len() as u64 > limit {
-            return Err(BodyError::TooLarge { limit });
+            return Err(IngestError::TooLarge { limit });
         }
         body.append(&chunk, limit as usize, memory)?;
     }

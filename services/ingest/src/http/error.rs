@@ -1,10 +1,10 @@
 //! Error responses to senders: a status and one line of plain text.
 
-use crate::http::body::BodyError;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, RETRY_AFTER, WWW_AUTHENTICATE};
 use hooks_core::FieldError;
+use hooks_core::server::budget::OutOfMemory;
 use hooks_core::telemetry::logging::printable;
 use hooks_ingest_api::config::MAX_BODY_SIZE_ADVICE;
 use hooks_verify::Reason;
@@ -273,16 +273,8 @@ fn method_advice(allow: &str, purpose: RequestPurpose) -> String {
     }
 }
 
-impl From<BodyError> for IngestError {
-    fn from(error: BodyError) -> Self {
-        match error {
-            BodyError::TooLarge { limit } => IngestError::TooLarge { limit },
-            BodyError::Displaced => IngestError::NoCapacity,
-            BodyError::TooSlow => IngestError::TooSlow,
-            BodyError::Broken(reason) => {
-                log::debug!("cannot read a request body: {reason}");
-                IngestError::BrokenBody
-            }
-        }
+impl From<OutOfMemory> for IngestError {
+    fn from(_: OutOfMemory) -> Self {
+        IngestError::NoCapacity
     }
 }

@@ -51,7 +51,7 @@ impl IngestSpan {
             StoreOutcome::Duplicate { sequence } => {
                 attributes.push(("hooks.sequence", sequence.into()));
             }
-            StoreOutcome::NotStorable { .. } | StoreOutcome::Unavailable { .. } => {
+            StoreOutcome::NotStorable | StoreOutcome::Unavailable => {
                 failure = Some(outcome.label());
             }
         }

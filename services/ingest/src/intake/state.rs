@@ -80,7 +80,7 @@ impl Ingest {
                         source = source.as_ref(), sequence; "duplicate");
                     self.metrics.count(&source, "duplicate", &self.budget);
                 }
-                StoreOutcome::NotStorable { .. } | StoreOutcome::Unavailable { .. } => {}
+                StoreOutcome::NotStorable | StoreOutcome::Unavailable => {}
             }
             outcome
         }

@@ -100,7 +100,7 @@ impl Outages {
         // increase.
         for outcome in OutageOutcome::ALL {
             drop(metrics.outage_webhooks.get_or_create(&OutcomeLabel {
-                outcome: outcome.label(),
+                outcome: outcome.as_str(),
             }));
         }
 
@@ -242,7 +242,7 @@ impl Outages {
         if let Some(arrived_at) = arrived_at {
             outage.record_outcome(source, arrived_at, outcome);
             let label = OutcomeLabel {
-                outcome: outcome.label(),
+                outcome: outcome.as_str(),
             };
             self.0.metrics.outage_webhooks.get_or_create(&label).inc();
         }
@@ -331,14 +331,6 @@ impl Outages {
             },
         };
         Some(status)
-    }
-
-    /// Why an event was not stored in time.
-    pub fn reason(&self) -> String {
-        match self.status() {
-            Some(status) => status.detail,
-            None => StoreProblem::Slow.reason().to_owned(),
-        }
     }
 }
 

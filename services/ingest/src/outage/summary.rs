@@ -10,53 +10,28 @@ use time::OffsetDateTime;
 /// The maximum number of sources that the system event lists. Ingest's own log names them all.
 const MAX_LISTED_SOURCES: usize = 20;
 
-/// What became of a webhook after its sender had got a 503.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OutageOutcome {
-    /// It was stored after all.
-    Stored,
-    /// It was in the event log already, for example because another process has stored the
-    /// provider's retry.
-    Duplicate,
-    /// It was never held: `hold_for` is off, `webhook/holding.rs` has ruled it out, or it got its
-    /// 503 before it could be verified.
-    NotHeld,
-    /// Its time limit for being held ran out.
-    Expired,
-    /// It was dropped, because held webhooks had used up their share of `byte_budget`.
-    NoCapacity,
-    /// Its source was deleted, or no longer accepts its signature.
-    Withdrawn,
-    /// The database rejects it.
-    NotStorable,
-    /// The process stopped before it could store the webhook.
-    Stopped,
-}
-
-impl OutageOutcome {
-    pub const ALL: [Self; 8] = [
-        Self::Stored,
-        Self::Duplicate,
-        Self::NotHeld,
-        Self::Expired,
-        Self::NoCapacity,
-        Self::Withdrawn,
-        Self::NotStorable,
-        Self::Stopped,
-    ];
-
-    /// The label `outcome` in the metrics.
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Stored => "stored",
-            Self::Duplicate => "duplicate",
-            Self::NotHeld => "not_held",
-            Self::Expired => "expired",
-            Self::NoCapacity => "no_capacity",
-            Self::Withdrawn => "withdrawn",
-            Self::NotStorable => "not_storable",
-            Self::Stopped => "stopped",
-        }
+hooks_core::text_enum! {
+    /// What became of a webhook after its sender had got a 503. The text is the label `outcome`
+    /// in the metrics.
+    OutageOutcome {
+        /// It was stored after all.
+        Stored = "stored",
+        /// It was in the event log already, for example because another process has stored the
+        /// provider's retry.
+        Duplicate = "duplicate",
+        /// It was never held: `hold_for` is off, `webhook/holding.rs` has ruled it out, or it got
+        /// its 503 before it could be verified.
+        NotHeld = "not_held",
+        /// Its time limit for being held ran out.
+        Expired = "expired",
+        /// It was dropped, because held webhooks had used up their share of `byte_budget`.
+        NoCapacity = "no_capacity",
+        /// Its source was deleted, or no longer accepts its signature.
+        Withdrawn = "withdrawn",
+        /// The database rejects it.
+        NotStorable = "not_storable",
+        /// The process stopped before it could store the webhook.
+        Stopped = "stopped",
     }
 }
 

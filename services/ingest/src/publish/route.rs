@@ -1,7 +1,7 @@
 //! Handles `POST /publish/{source}`. The body is one event as JSON, or several, one after another.
 
 use super::event::PublishedEvent;
-use crate::http::body::{self, BodyError};
+use crate::http::body;
 use crate::http::error::IngestError;
 use crate::intake::request::content_length;
 use crate::intake::state::Ingest;
@@ -60,8 +60,8 @@ impl Ingest {
         );
         let body = Abortable::new(reading, abort)
             .await
-            .unwrap_or(Err(BodyError::Displaced))?;
-        memory.protect().map_err(BodyError::from)?;
+            .unwrap_or(Err(IngestError::NoCapacity))?;
+        memory.protect()?;
         server::trust(request);
 
         let events = self.parse_events(request, &source, &body)?;
@@ -165,7 +165,7 @@ impl Ingest {
         let mut commits = Vec::new();
         for event in new_events {
             // The request's own reservation already covers all bodies.
-            let memory = self.budget.reserve(0).map_err(BodyError::from)?;
+            let memory = self.budget.reserve(0)?;
             commits.push(self.commit(
                 event,
                 EventOrigin::RetryingSender,
@@ -233,8 +233,8 @@ impl Ingest {
                     duplicate: true,
                 })
             }
-            StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),
-            StoreOutcome::Unavailable { .. } => Err(IngestError::Unavailable),
+            StoreOutcome::NotStorable => Err(IngestError::NotStorable),
+            StoreOutcome::Unavailable => Err(IngestError::Unavailable),
         }
     }
 }

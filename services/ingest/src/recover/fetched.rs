@@ -1,6 +1,5 @@
 //! Stores an event that did not arrive as a request, but was fetched from the provider's API.
 
-use crate::http::body::BodyError;
 use crate::http::error::IngestError;
 use crate::intake::request::IncomingRequest;
 use crate::intake::state::Ingest;
@@ -43,8 +42,8 @@ impl Ingest {
 
         let (mut memory, _) = self.budget.register(sender);
         let body_bytes = checked.incoming.body.len() as u64;
-        memory.grow_to(body_bytes).map_err(BodyError::from)?;
-        memory.protect().map_err(BodyError::from)?;
+        memory.grow_to(body_bytes)?;
+        memory.protect()?;
 
         let mut event = self.build_event(source, checked, verified, raw_head);
         // Ingest has signed this event itself, so the event must not count as evidence that the
@@ -57,8 +56,8 @@ impl Ingest {
         match storing.await {
             StoreOutcome::Stored { .. } => Ok(true),
             StoreOutcome::Duplicate { .. } => Ok(false),
-            StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),
-            StoreOutcome::Unavailable { .. } => Err(IngestError::Unavailable),
+            StoreOutcome::NotStorable => Err(IngestError::NotStorable),
+            StoreOutcome::Unavailable => Err(IngestError::Unavailable),
         }
     }
 }

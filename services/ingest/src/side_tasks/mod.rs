@@ -235,11 +235,9 @@ impl SideTasks {
             });
         }
 
-        let RequestCopy { request, head } = copy_request();
         self.rejection_recorder.enqueue(RejectedRequest {
             source: source.clone(),
-            request,
-            head,
+            copy: copy_request(),
             cause,
             body_bytes,
             at: now,

@@ -66,6 +66,7 @@ impl RejectionCause {
 type LastStored = HashMap<(Arc<str>, &'static str), OffsetDateTime>;
 
 /// A request as the verifier saw it, and its target and headers as they were sent.
+#[derive(Debug)]
 pub struct RequestCopy {
     pub request: OwnedRequest,
     pub head: CapturedHead,
@@ -75,12 +76,9 @@ pub struct RequestCopy {
 #[derive(Debug)]
 pub struct RejectedRequest {
     pub source: Arc<ReadySource>,
-    /// The request as the verifier saw it.
-    pub request: OwnedRequest,
-    /// The target and the headers as they were sent.
-    pub head: CapturedHead,
+    pub copy: RequestCopy,
     pub cause: RejectionCause,
-    /// The full length of the body. `request` may contain only the beginning.
+    /// The full length of the body. `copy` may contain only the beginning.
     pub body_bytes: usize,
     pub at: OffsetDateTime,
 }
@@ -89,7 +87,7 @@ impl RejectedRequest {
     /// Explains the rejection. `others` are the secrets of other sources, which may have been mixed
     /// up with this one's.
     fn diagnose(&self, others: &[(String, Secret)], now: OffsetDateTime) -> Diagnosis {
-        let is_truncated = self.body_bytes > self.request.body.len();
+        let is_truncated = self.body_bytes > self.copy.request.body.len();
 
         match &self.cause {
             RejectionCause::Known { label, advice, .. } => Diagnosis {
@@ -104,7 +102,7 @@ impl RejectedRequest {
             RejectionCause::Verification(rejection) => {
                 let mut diagnosis = doctor::examine(&Case {
                     settings: &self.source.settings,
-                    request: &self.request,
+                    request: &self.copy.request,
                     now,
                     others,
                 });
@@ -123,11 +121,11 @@ impl RejectedRequest {
     /// Restores the target and the headers as the sender wrote them. Then masks the source's
     /// credentials and each of `secrets`.
     fn prepare_for_storage(&mut self, secrets: &[Secret]) {
-        self.request.headers = std::mem::take(&mut self.head.headers);
-        self.request.target = String::from_utf8_lossy(&self.head.target).into_owned();
+        let RequestCopy { request, head } = &mut self.copy;
+        request.headers = std::mem::take(&mut head.headers);
+        request.target = String::from_utf8_lossy(&head.target).into_owned();
 
-        let settings = &self.source.settings;
-        mask::credentials(&mut self.request, settings, secrets, MAX_STORED_BYTES);
+        mask::credentials(request, &self.source.settings, secrets, MAX_STORED_BYTES);
     }
 }
 
@@ -269,7 +267,7 @@ async fn insert(
 ) -> Result<(), StoreError> {
     let connection = pool.get().await?;
 
-    let request = &rejected.request;
+    let request = &rejected.copy.request;
     let status = rejected.cause.status(&rejected.source);
     let body_bytes = i64::try_from(rejected.body_bytes).unwrap_or(i64::MAX);
     let body = &request.body[..request.body.len().min(MAX_STORED_BYTES)];

@@ -238,9 +238,16 @@ impl CurrentSources {
         Ok(())
     }
 
-    /// Replaces all captured secrets.
-    pub fn use_captured(&self, captured: BTreeMap<String, CapturedSecret>) {
+    /// Replaces the captured secrets with those from a query that began at `read_at`. A secret that
+    /// this process has captured since then stays, because the query may have missed it.
+    pub fn use_captured(&self, mut captured: BTreeMap<String, CapturedSecret>, read_at: Instant) {
         let mut secrets = self.0.captured.lock();
+        for (source, secret) in secrets.iter() {
+            if secret.known_at >= read_at {
+                captured.insert(source.clone(), secret.clone());
+            }
+        }
+
         if *secrets != captured {
             *secrets = captured;
             self.rebuild(&mut secrets);
@@ -253,6 +260,7 @@ impl CurrentSources {
             secret,
             renewable_until: None,
             verifier: Some(source.definition.verifier.clone()),
+            known_at: Instant::now(),
         };
 
         let mut secrets = self.0.captured.lock();

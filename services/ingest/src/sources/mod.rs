@@ -169,6 +169,8 @@ pub struct CapturedSecret {
     pub renewable_until: Option<OffsetDateTime>,
     /// The verifier that a managed source had when the secret was read.
     pub verifier: Option<Value>,
+    /// A time at which the database had this secret. Only a later query can supersede it.
+    pub known_at: Instant,
 }
 
 impl CapturedSecret {

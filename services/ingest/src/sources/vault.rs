@@ -188,15 +188,16 @@ impl SecretSync {
     async fn refresh(&mut self) -> Result<(), StoreError> {
         let pool = self.pool.clone();
         let connection = pool.get().await?;
+        let read_at = Instant::now();
         let rows: Vec<SecretsRow> = connection.list(query!(store::SOURCE_SECRETS)).await?;
 
         let mut captured = BTreeMap::new();
         for row in &rows {
-            if let Some(secret) = self.decrypt_captured(row) {
+            if let Some(secret) = self.decrypt_captured(row, read_at) {
                 captured.insert(row.source.clone(), secret);
             }
         }
-        self.sources.use_captured(captured);
+        self.sources.use_captured(captured, read_at);
 
         // Forget the exports of sources that have changed.
         let sources = self.sources.all();
@@ -320,7 +321,7 @@ impl SecretSync {
     }
 
     /// Decrypts the row's captured secret, if it has one. A failure is logged.
-    fn decrypt_captured(&self, row: &SecretsRow) -> Option<CapturedSecret> {
+    fn decrypt_captured(&self, row: &SecretsRow, read_at: Instant) -> Option<CapturedSecret> {
         let source = row.source.as_str();
         let sealed = row.captured.as_ref()?;
         let secret = match self.keys.open(sealed, SecretLocation::captured(source)) {
@@ -339,6 +340,7 @@ impl SecretSync {
             secret,
             renewable_until: row.renewable_until,
             verifier,
+            known_at: read_at,
         })
     }
 }

@@ -37,9 +37,9 @@ struct PendingSources {
 
 impl Notifier {
     /// Starts the background task. It ends when the last clone of the notifier is dropped.
-    pub fn start(target: DatabaseTarget, application_name: &'static str) -> Self {
+    pub fn start(target: DatabaseTarget) -> Self {
         let notifier = Notifier::default();
-        let options = ConnectionOptions::service(application_name);
+        let options = ConnectionOptions::service("hooks-ingest notify");
 
         let pending = Arc::downgrade(&notifier.0);
         tokio::spawn(restarting("NOTIFY", async move || {
@@ -51,7 +51,7 @@ impl Notifier {
 
     /// Notifies readers that these sources have new events.
     pub fn notify<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
-        let mut pending = self.0.lock();
+        let mut pending = self.0.pending.lock();
         for name in names {
             if !pending.contains(name) {
                 pending.insert(name.to_owned());
@@ -63,20 +63,6 @@ impl Notifier {
     }
 }
 
-impl PendingSources {
-    fn lock(&self) -> parking_lot::MutexGuard<'_, BTreeSet<String>> {
-        self.pending.lock()
-    }
-
-    fn is_empty(&self) -> bool {
-        self.lock().is_empty()
-    }
-
-    fn take(&self) -> BTreeSet<String> {
-        std::mem::take(&mut *self.lock())
-    }
-}
-
 /// Sends the pending names until the notifier is dropped.
 async fn keep_sending(notifier: Weak<PendingSources>, mut database: ReconnectingConnection) {
     let mut pause = ReconnectBackoff::default();
@@ -84,7 +70,7 @@ async fn keep_sending(notifier: Weak<PendingSources>, mut database: Reconnecting
     while let Some(shared) = notifier.upgrade() {
         let _ = timeout(IDLE_INTERVAL, shared.wake.notified()).await;
         let started = Instant::now();
-        let pending = shared.take();
+        let pending = std::mem::take(&mut *shared.pending.lock());
         if pending.is_empty() {
             continue;
         }
@@ -99,7 +85,7 @@ async fn keep_sending(notifier: Weak<PendingSources>, mut database: Reconnecting
         }
 
         tokio::time::sleep_until(started + SHORT_INTERVAL).await;
-        if !shared.is_empty() {
+        if !shared.pending.lock().is_empty() {
             tokio::time::sleep_until(started + LOAD_INTERVAL).await;
         }
     }

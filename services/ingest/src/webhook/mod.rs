@@ -3,7 +3,7 @@
 mod holding;
 pub mod verify;
 
-use crate::http::body::{self, BodyError};
+use crate::http::body;
 use crate::http::error::{IngestError, RequestPurpose};
 use crate::intake::request::{IncomingRequest, content_length};
 use crate::intake::state::Ingest;
@@ -190,7 +190,7 @@ impl Ingest {
             .unwrap_or(Err(IngestError::NoCapacity))?;
 
         // From here on, the budget can no longer drop this body to make room for others.
-        memory.protect().map_err(BodyError::from)?;
+        memory.protect()?;
         Ok(ReceivedRequest {
             incoming,
             memory,
@@ -244,6 +244,10 @@ impl Ingest {
         };
 
         let event = self.build_event(source, checked, verified, request.raw_head);
+        if !event.has_raw_headers {
+            self.metrics.inexact_heads.inc();
+        }
+
         let storing = self.commit(event, origin, memory, request.began, Instant::now());
 
         match storing.await {
@@ -255,8 +259,8 @@ impl Ingest {
                 let ack = source.duplicate_ack(sequence, redelivery);
                 Ok(acknowledge(&ack, sequence))
             }
-            StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),
-            StoreOutcome::Unavailable { .. } => Err(IngestError::Unavailable),
+            StoreOutcome::NotStorable => Err(IngestError::NotStorable),
+            StoreOutcome::Unavailable => Err(IngestError::Unavailable),
         }
     }
 

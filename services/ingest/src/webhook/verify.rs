@@ -233,9 +233,6 @@ impl Ingest {
         } = checked;
 
         let head_to_store = capture(raw_head, &incoming.parsed_head());
-        if !head_to_store.has_raw_headers {
-            self.metrics.inexact_heads.inc();
-        }
 
         let event_id = ids::event_id(self.clock.now());
         let rule = dedupe_rule(source, &verified, &incoming);

@@ -152,8 +152,13 @@ impl BatchWriter {
         if let Some(first) = jobs.first_mut()
             && first.failed_commits >= SUSPECT_AFTER
         {
-            self.test_write_for_source(&connection, &first.event.source)
-                .await?;
+            // Check that the database would store another event of this source.
+            let event = NewEvent {
+                source: first.event.source.clone(),
+                ..NewEvent::for_test_write(self.settings.clock.now())
+            };
+            pipelined::test_write(&connection, &event).await?;
+
             if first.failed_commits >= QUARANTINE_AFTER {
                 self.quarantine(first);
                 return Ok(());
@@ -213,34 +218,17 @@ impl BatchWriter {
                     "the database rejects a batch, storing it row by row: {error}");
                 batch_size = 1;
             } else {
-                self.reject(jobs.remove(0), error.to_string());
+                self.reject(jobs.remove(0), &error);
             }
         }
         Ok(())
     }
 
     /// Finishes a job whose event the database will never accept.
-    fn reject(&self, job: StoreJob, reason: String) {
+    fn reject(&self, job: StoreJob, reason: &StoreError) {
         log::error!(source = job.event.source.as_ref(), event_id = job.event.event_id.as_str();
             "the database rejects an event: {reason}");
-        self.finish(
-            job,
-            StoreOutcome::NotStorable { reason },
-            OutageOutcome::NotStorable,
-        );
-    }
-
-    /// Checks that the database would store another event of this source.
-    async fn test_write_for_source(
-        &self,
-        connection: &Connection,
-        source: &Arc<str>,
-    ) -> Result<(), Error> {
-        let event = NewEvent {
-            source: source.clone(),
-            ..NewEvent::for_test_write(self.settings.clock.now())
-        };
-        pipelined::test_write(connection, &event).await
+        self.finish(job, StoreOutcome::NotStorable, OutageOutcome::NotStorable);
     }
 
     /// Marks the job as quarantined, so that the queue lets newer events overtake it.

@@ -21,9 +21,9 @@ pub enum StoreOutcome {
     /// The event was already committed, with this sequence number.
     Duplicate { sequence: i64 },
     /// The database will never accept this event. The other events of its batch are not affected.
-    NotStorable { reason: String },
+    NotStorable,
     /// It is unknown whether the event was stored. The sender should retry.
-    Unavailable { reason: String },
+    Unavailable,
 }
 
 impl StoreOutcome {
@@ -32,8 +32,8 @@ impl StoreOutcome {
         match self {
             Self::Stored { .. } => "stored",
             Self::Duplicate { .. } => "duplicate",
-            Self::NotStorable { .. } => "not_storable",
-            Self::Unavailable { .. } => "unavailable",
+            Self::NotStorable => "not_storable",
+            Self::Unavailable => "unavailable",
         }
     }
 }
@@ -153,14 +153,11 @@ impl StoreJob {
     /// against the memory budget, not only its body.
     pub fn begin_holding(&mut self) {
         self.reply = None;
-
-        let was_held = self.is_held();
         self.held_seconds = Some(0);
-        if !was_held {
-            let body_bytes = self.event.body.len() as u64;
-            let spare_bytes = self.memory.bytes().saturating_sub(body_bytes);
-            self.memory.resize(self.event.size() as u64 + spare_bytes);
-        }
+
+        let body_bytes = self.event.body.len() as u64;
+        let spare_bytes = self.memory.bytes().saturating_sub(body_bytes);
+        self.memory.resize(self.event.size() as u64 + spare_bytes);
     }
 
     /// Whether its source still exists, and would still accept its signature.

@@ -38,7 +38,6 @@ use tokio_util::task::TaskTracker;
 pub struct WriterPool {
     queue: mpsc::UnboundedSender<StoreJob>,
     deadline: Duration,
-    outages: Outages,
     holdable_webhooks: TaskTracker,
 }
 
@@ -73,7 +72,6 @@ impl WriterPool {
         let writers = Self {
             queue,
             deadline: settings.deadline,
-            outages: settings.outages.clone(),
             holdable_webhooks: settings.holdable_webhooks.clone(),
         };
         (writers, dispatch::run(settings, new_jobs))
@@ -121,9 +119,7 @@ impl WriterPool {
         async move {
             match timeout_at((waiting_since + self.deadline).into(), result).await {
                 Ok(Ok(outcome)) => outcome,
-                Ok(Err(_)) | Err(_) => StoreOutcome::Unavailable {
-                    reason: self.outages.reason(),
-                },
+                Ok(Err(_)) | Err(_) => StoreOutcome::Unavailable,
             }
         }
     }

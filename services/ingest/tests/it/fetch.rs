@@ -649,6 +649,42 @@ impl SnsIngest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn sns_signature_with_another_body_makes_no_new_event() {
+    let server = providers().await;
+    server.respond(PEM, Script::status(200).body(signing_certificate()));
+    let ingest = SnsIngest::start(&server).await;
+    let with_first_member = |member: &str| {
+        let mut request = notification();
+        request.body = [b"{", member.as_bytes(), b",", &request.body[1..]].concat();
+        request
+    };
+
+    for member in [r#""Message":"x""#, r#""meſſage":"x""#, r#""subject":"x""#] {
+        let response = ingest.post(&with_first_member(member)).await;
+        assert!((400..500).contains(&response.status), "{member}");
+    }
+
+    // This has the signed text of a message with the id `1` and the subject `x`.
+    let moved_subject = message(
+        "Notification",
+        &[("MessageId", "1\nSubject\nx")],
+        &["Message", "MessageId", "Timestamp", "TopicArn", "Type"],
+    );
+    assert!((400..500).contains(&ingest.post(&moved_subject).await.status));
+
+    let replayed = with_first_member(r#""MessageAttributes":{}"#);
+    assert_eq!(ingest.post(&notification()).await.status, 200);
+    assert_eq!(ingest.post(&replayed).await.status, 200);
+    let row = ingest
+        .db
+        .query_one("select count(*) from events", &[])
+        .await;
+    assert_eq!(row.get::<_, i64>(0), 1);
+
+    ingest.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn sns_subscription_is_confirmed_and_its_events_are_stored() {
     let server = providers().await;
     server.respond(PEM, Script::status(200).body(signing_certificate()));

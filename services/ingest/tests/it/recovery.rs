@@ -86,6 +86,7 @@ async fn stripe_events_are_fetched_signed_and_marked() {
         &hooks_testkit::sign::stripe(crate::support::provider::SECRET, at, event.get("body"))[0].1;
     assert!(headers.contains(expected.as_str()), "{headers}");
 
+    wait_for_metric(&relay, "hooks_ingest_inexact_heads_total", 0.0).await;
     wait_for_metric(
         &relay,
         "hooks_ingest_recovered_total{source=\"pay\"}",

@@ -101,7 +101,7 @@ text_enum! {
         TooManySources = "too_many_sources",
         /// 410: the content of the event was erased.
         EventErased = "event_erased",
-        /// 410: nobody approved the polled pairing in time.
+        /// 410: the polled pairing was not approved and fetched in time.
         Expired = "expired",
         /// 410: the token of the pairing was fetched before.
         Fetched = "fetched",

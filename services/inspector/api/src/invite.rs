@@ -2,7 +2,6 @@
 //! base 32 (80 random bits). It is shown once, and only its SHA-256 is stored.
 
 use hooks_core::Secret;
-use rand::RngCore;
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
@@ -16,8 +15,7 @@ const ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 /// Generates a code, in groups of four characters.
 pub fn mint() -> Secret {
-    let mut bytes = [0u8; CODE_LENGTH];
-    rand::rng().fill_bytes(&mut bytes);
+    let bytes: [u8; CODE_LENGTH] = rand::random();
     let letters: Vec<u8> = bytes
         .iter()
         .map(|byte| ALPHABET[usize::from(*byte) % ALPHABET.len()])

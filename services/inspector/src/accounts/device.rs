@@ -4,8 +4,9 @@
 
 use super::store::pairings::{NewPairing, Pairing};
 use super::store::tokens::TokenRecord;
+use super::store::users::UserCredentials;
 use super::tokens::may_grant_scope;
-use super::{password, random_text, rate_limit, store};
+use super::{password, random_text, rate_limit, store, users};
 use crate::http::IncomingRequest;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
@@ -133,16 +134,14 @@ pub(crate) async fn poll(
             .await?
             .ok_or(Error::NotFound("device code"))?;
         match pairing.state {
-            PairingState::Pending if pairing.expired => Err(Error::gone(
+            PairingState::Denied => Err(Error::Forbidden("the pairing was denied")),
+            PairingState::Done => Err(already_fetched()),
+            PairingState::Pending | PairingState::Approved if pairing.expired => Err(Error::gone(
                 ErrorCode::Expired,
                 "the pairing has expired; start a new one",
             )),
             PairingState::Pending => Ok(PollOutcome::Pending),
-            PairingState::Denied => Err(Error::Forbidden("the pairing was denied")),
-            PairingState::Approved if !pairing.expired => {
-                issue_token(&db, incoming, &pairing).await
-            }
-            PairingState::Approved | PairingState::Done => Err(already_fetched()),
+            PairingState::Approved => issue_token(&db, incoming, &pairing).await,
         }
     })
     .await
@@ -211,7 +210,8 @@ pub(crate) async fn approve(
     let Some(user) = &caller.user else {
         return Err(Error::Unauthorized);
     };
-    let is_confirmed = confirm_identity(state, user, password).await?;
+    let credentials = users::begin_confirmation(state, user).await?;
+    let is_confirmed = confirm_identity(state, &credentials, password).await?;
 
     let db = state.connection().await?;
     if !is_confirmed {
@@ -224,35 +224,38 @@ pub(crate) async fn approve(
         return Err(Error::BadCredentials);
     }
 
-    let pairing = store::pairings::by_code(&db, &normalize_code(code)).await?;
-    let pairing = require_pending(pairing)?;
-    check_granted_scopes(user, &pairing, granted_scopes)?;
+    transaction(&db, async {
+        let user = users::lock_verified(&db, &credentials).await?;
 
-    if !store::pairings::approve(&db, pairing.id, user.id, granted_scopes).await? {
-        return Err(already_decided());
-    }
+        let pairing = store::pairings::by_code(&db, &normalize_code(code)).await?;
+        let pairing = require_pending(pairing)?;
+        check_granted_scopes(&user, &pairing, granted_scopes)?;
 
-    let subject = format!("device_pairing:{}", pairing.id);
-    let entry = AuditEntry::new(AuditAction::DevicePairingApprove, subject)
-        .details(serde_json::json!({ "scopes": granted_scopes }));
-    Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)
+        if !store::pairings::approve(&db, pairing.id, user.id, granted_scopes).await? {
+            return Err(already_decided());
+        }
+
+        let subject = format!("device_pairing:{}", pairing.id);
+        let entry = AuditEntry::new(AuditAction::DevicePairingApprove, subject)
+            .details(serde_json::json!({ "scopes": granted_scopes }));
+        Ok(record(&db, &caller.actor(&incoming.origin), entry).await?)
+    })
+    .await
 }
 
 /// Whether the user has entered the correct password, or needs none because they use single
-/// sign-on. Each call counts against a rate limit.
-async fn confirm_identity(state: &AppState, user: &User, password: &str) -> Result<bool, Error> {
-    let db = state.connection().await?;
-    rate_limit::take(&db, rate_limit::PASSWORD_CONFIRMATION, &user.id.to_string()).await?;
-
-    let credentials = store::users::by_email(&db, &user.email).await?;
-    let uses_single_sign_on = store::oidc::issuer(&db, user.id).await?.is_some();
-    drop(db);
-    if uses_single_sign_on {
+/// sign-on.
+async fn confirm_identity(
+    state: &AppState,
+    credentials: &UserCredentials,
+    password: &str,
+) -> Result<bool, Error> {
+    if credentials.oidc_issuer.is_some() {
         return Ok(true);
     }
 
-    let hash = credentials.as_ref().map(|row| row.password_hash.as_str());
-    if hash == Some(password::NO_PASSWORD_HASH) {
+    let hash = credentials.password_hash.as_str();
+    if hash == password::NO_PASSWORD_HASH {
         return Err(Error::conflict(
             ErrorCode::NoPassword,
             "this account has no password; set one under Account first",
@@ -260,7 +263,7 @@ async fn confirm_identity(state: &AppState, user: &User, password: &str) -> Resu
     }
     state
         .hasher
-        .verify(password::Requester::Known, password, hash)
+        .verify(password::Requester::Known, password, Some(hash))
         .await
 }
 

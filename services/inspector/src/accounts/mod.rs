@@ -25,15 +25,13 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_core::db::Connection;
 use hooks_core::secrets::token;
 use hooks_inspector_api::accounts::Token;
-use rand::RngCore;
 
 /// The name of the session cookie, without the prefix `hooks_` that all our cookies get.
 pub const SESSION_COOKIE: &str = "session";
 
 /// 32 random bytes as text, for session secrets and device codes.
 pub fn random_text() -> String {
-    let mut bytes = [0u8; 32];
-    rand::rng().fill_bytes(&mut bytes);
+    let bytes: [u8; 32] = rand::random();
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
@@ -55,7 +53,7 @@ pub(crate) async fn identify(
     } else if let Some(cookie) = cookie {
         session::resume(state, incoming, cookie).await?
     } else {
-        Identification::anonymous()
+        Identification::default()
     };
 
     if !identification.caller.is_anonymous() {
@@ -94,7 +92,10 @@ pub(crate) async fn has_same_read_access(state: &AppState, caller: &Caller) -> R
 
 /// Looks up the caller again. None if the session or the token has ended, or if the user is
 /// deactivated.
-async fn reload_caller(state: &AppState, caller: &Caller) -> Result<Option<Caller>, Error> {
+pub(crate) async fn reload_caller(
+    state: &AppState,
+    caller: &Caller,
+) -> Result<Option<Caller>, Error> {
     let db = state.connection().await?;
     let mut current = caller.clone();
 

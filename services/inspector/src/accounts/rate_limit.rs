@@ -1,10 +1,11 @@
 //! Rate limits on attempts. They are stored in the database, so they apply across all instances and
 //! restarts.
 
-use super::store;
+use super::store::limits::{REFUND, TAKE, WAIT};
 use crate::http::caller::RequestOrigin;
 use crate::http::error::Error;
 use hooks_core::db::Connection;
+use hooks_core::query;
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 
@@ -109,25 +110,50 @@ pub const ALL_UNKNOWN_TOKENS: RateLimit = RateLimit {
     seconds: 10,
 };
 
-/// Whether an attempt is left. Writes nothing.
+/// Whether an attempt is left. This only reads, so it is safe for requests that anyone can repeat
+/// at will.
 pub(crate) async fn has_attempt_left(
     db: &Connection,
     limit: RateLimit,
     subject: &str,
 ) -> Result<bool, Error> {
-    Ok(
-        store::limits::has_attempt_left(db, &key(limit, subject), limit.burst, limit.seconds)
-            .await?,
-    )
+    let wait = wait_seconds(db, limit, subject).await?;
+    Ok(wait.unwrap_or(0.0) <= 0.0)
 }
 
 /// Uses one attempt. If none is left, the error contains the time to wait.
 pub(crate) async fn take(db: &Connection, limit: RateLimit, subject: &str) -> Result<(), Error> {
-    let wait = store::limits::take(db, &key(limit, subject), limit.burst, limit.seconds).await?;
-    match wait {
-        None => Ok(()),
-        Some(seconds) => Err(Error::RateLimited(seconds.ceil().max(1.0) as u64)),
+    let key = key(limit, subject);
+    let burst = f64::from(limit.burst);
+    let seconds = f64::from(limit.seconds);
+    let query = query!(TAKE {
+        key,
+        burst,
+        seconds
+    });
+    if db.row(query).await?.is_some() {
+        return Ok(());
     }
+
+    let wait = wait_seconds(db, limit, subject).await?.unwrap_or(seconds);
+    Err(Error::RateLimited(wait.ceil().max(1.0) as u64))
+}
+
+/// The seconds until the bucket has an attempt left. None if it has no row, and so is full.
+async fn wait_seconds(
+    db: &Connection,
+    limit: RateLimit,
+    subject: &str,
+) -> Result<Option<f64>, Error> {
+    let key = key(limit, subject);
+    let burst = f64::from(limit.burst);
+    let seconds = f64::from(limit.seconds);
+    let query = query!(WAIT {
+        key,
+        burst,
+        seconds
+    });
+    Ok(db.find_value(query).await?)
 }
 
 /// Uses one attempt of the address from which a request came.
@@ -141,7 +167,10 @@ pub(crate) async fn take_for_address(
 
 /// Puts an attempt that was taken back into its bucket.
 pub(crate) async fn refund(db: &Connection, limit: RateLimit, subject: &str) -> Result<(), Error> {
-    Ok(store::limits::refund(db, &key(limit, subject), limit.seconds).await?)
+    let key = key(limit, subject);
+    let seconds = f64::from(limit.seconds);
+    db.run(query!(REFUND { key, seconds })).await?;
+    Ok(())
 }
 
 /// The key of a bucket. It is hashed, so that the table contains no personal addresses and all keys

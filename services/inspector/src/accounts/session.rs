@@ -8,13 +8,13 @@ use super::rate_limit::{
 };
 use super::signup::MAX_EMAIL_BYTES;
 use super::store::sessions::NewSession;
-use super::{SESSION_COOKIE, known_browser, random_text, store};
+use super::{SESSION_COOKIE, known_browser, random_text, store, users};
 use crate::accounts::store::ANY_OWNER;
 use crate::http::caller::{Browser, Caller, Identification};
 use crate::http::error::Error;
 use crate::http::{IncomingRequest, csrf, set_cookie};
 use crate::state::AppState;
-use hooks_core::db::Connection;
+use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
@@ -53,22 +53,22 @@ pub(crate) async fn resume(
     cookie: &str,
 ) -> Result<Identification, Error> {
     let Some((id, secret)) = parse_cookie(cookie) else {
-        return Ok(Identification::anonymous());
+        return Ok(Identification::default());
     };
 
     let db = state.connection().await?;
     let Some(session) = store::sessions::find(&db, id).await? else {
-        return Ok(Identification::anonymous());
+        return Ok(Identification::default());
     };
 
     let secret_hash = Sha256::digest(secret.as_bytes());
     let is_correct = bool::from(secret_hash.as_slice().ct_eq(&session.secret_hash));
     if !is_correct {
-        return Ok(Identification::anonymous());
+        return Ok(Identification::default());
     }
 
     let Some(user) = store::users::get_active(&db, session.user_id).await? else {
-        return Ok(Identification::anonymous());
+        return Ok(Identification::default());
     };
 
     // Background requests don't extend the session, or an open page would keep it alive forever.
@@ -189,16 +189,25 @@ pub(crate) async fn sign_in(
         record_rejection(&db, incoming, &account, "bad_credentials").await?;
         return Err(Error::BadCredentials);
     }
-    let Some(user) = credentials.map(|row| row.user) else {
+    let Some(verified) = credentials else {
         return Err(Error::BadCredentials);
     };
     limits.refund_failure(&db).await?;
 
-    if user.deactivated_at.is_some() {
+    if verified.user.deactivated_at.is_some() {
         record_rejection(&db, incoming, &account, "deactivated").await?;
         return Err(Error::Forbidden("this account is deactivated"));
     }
-    begin(state, &db, incoming, previous_session, user).await
+
+    let result = transaction(&db, async {
+        let user = users::lock_verified(&db, &verified).await?;
+        begin(state, &db, incoming, previous_session, user).await
+    })
+    .await;
+    if matches!(result, Err(Error::BadCredentials)) {
+        record_rejection(&db, incoming, &account, "bad_credentials").await?;
+    }
+    result
 }
 
 async fn record_rejection(

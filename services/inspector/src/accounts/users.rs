@@ -1,9 +1,11 @@
 //! Changes users and their passwords.
 
+use super::store::users::UserCredentials;
 use super::tokens::{check_user_sources, credential_in_body_for, notify_rights_changed};
 use super::{known_browser, password, rate_limit, signup, store};
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use crate::state::AppState;
 use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::{
     DeactivateUserResponse, UpdateUserRequest, UpdatedUser, User, clean_scopes,
@@ -198,19 +200,14 @@ pub(crate) async fn change_own_password(
     current_password: &str,
     new_password: &str,
 ) -> Result<(), Error> {
-    let user = confirm_password(context, current_password, AuditAction::UserPasswordChange).await?;
-    let current_session = context.caller.session_id();
-    store_password(
-        context,
-        &user,
-        new_password,
-        current_session,
-        AuditAction::UserPasswordChange,
-    )
-    .await
+    let action = AuditAction::UserPasswordChange;
+    let verified = confirm_password(context, current_password, action).await?;
+    let user = &verified.user;
+    store_password(context, user, new_password, Some(&verified), action).await
 }
 
-/// Checks the caller's password before they change how they sign in, and returns their account.
+/// Checks the caller's password before they change how they sign in. Pass the result to
+/// [`lock_verified`] before acting on it.
 ///
 /// Fails for a user of single sign-on, who could otherwise set a password and keep their access
 /// after the provider has removed them.
@@ -218,29 +215,25 @@ pub(crate) async fn confirm_password(
     context: &RequestContext,
     current_password: &str,
     action: AuditAction,
-) -> Result<User, Error> {
+) -> Result<UserCredentials, Error> {
     password::require_enabled(&context.state.config)?;
-    let user = context.user()?.clone();
+    let user = context.user()?;
 
-    let db = context.connection().await?;
-    rate_limit::take(&db, rate_limit::PASSWORD_CONFIRMATION, &user.id.to_string()).await?;
-
-    let credentials = store::users::by_email(&db, &user.email).await?;
-    if store::oidc::issuer(&db, user.id).await?.is_some() {
+    let credentials = begin_confirmation(&context.state, user).await?;
+    if credentials.oidc_issuer.is_some() {
         return Err(Error::Forbidden(
             "this account uses single sign-on; only an administrator can change that",
         ));
     }
-    drop(db);
 
-    let hash = credentials.as_ref().map(|row| row.password_hash.as_str());
-    if hash == Some(password::NO_PASSWORD_HASH) {
-        return Ok(user);
+    let hash = credentials.password_hash.as_str();
+    if hash == password::NO_PASSWORD_HASH {
+        return Ok(credentials);
     }
 
     let hasher = &context.state.hasher;
     let is_correct = hasher
-        .verify(password::Requester::Known, current_password, hash)
+        .verify(password::Requester::Known, current_password, Some(hash))
         .await?;
     if !is_correct {
         let db = context.connection().await?;
@@ -248,15 +241,48 @@ pub(crate) async fn confirm_password(
         record(&db, &context.actor(), entry).await?;
         return Err(Error::BadCredentials);
     }
-    Ok(user)
+    Ok(credentials)
 }
 
-/// Replaces a user's password, and ends all their sessions except `kept_session`.
+/// Counts an attempt of a signed-in user to confirm their password, and reads their credentials.
+pub(super) async fn begin_confirmation(
+    state: &AppState,
+    user: &User,
+) -> Result<UserCredentials, Error> {
+    let db = state.connection().await?;
+    rate_limit::take(&db, rate_limit::PASSWORD_CONFIRMATION, &user.id.to_string()).await?;
+
+    let credentials = store::users::by_email(&db, &user.email).await?;
+    credentials.ok_or(Error::BadCredentials)
+}
+
+/// Locks a user whose password was verified, and returns them as they are now. Fails with
+/// [`Error::BadCredentials`] if their credentials have changed since, or they were deactivated.
+///
+/// Hashing can take many seconds, so the transaction that acts on a password must begin with this.
+/// A reset or deactivation then either comes first, or waits and ends the session that it creates.
+pub(super) async fn lock_verified(
+    db: &Connection,
+    verified: &UserCredentials,
+) -> Result<User, Error> {
+    let current = store::users::lock_active(db, verified.user.id).await?;
+    let current = current.ok_or(Error::BadCredentials)?;
+
+    if current.password_hash != verified.password_hash
+        || current.oidc_issuer != verified.oidc_issuer
+    {
+        return Err(Error::BadCredentials);
+    }
+    Ok(current.user)
+}
+
+/// Replaces a user's password, and ends their sessions. `verified` is given if they change it
+/// themselves, and the caller's session is then kept.
 async fn store_password(
     context: &RequestContext,
     user: &User,
     new_password: &str,
-    kept_session: Option<Uuid>,
+    verified: Option<&UserCredentials>,
     action: AuditAction,
 ) -> Result<(), Error> {
     password::check_policy(new_password, &user.email)?;
@@ -264,10 +290,17 @@ async fn store_password(
 
     let db = context.connection().await?;
     transaction(&db, async {
+        let mut kept_session = None;
+        if let Some(verified) = verified {
+            lock_verified(&db, verified).await?;
+            kept_session = context.caller.session_id();
+        }
+
         if store::oidc::is_unverified(&db, user.id).await? {
             store::invites::end_by_creator(&db, user.id).await?;
         }
 
+        // This locks the user, so it must come before their sessions are deleted.
         store::users::set_password(&db, user.id, &hash).await?;
         store::invites::end_connect_links(&db, user.id).await?;
         let sessions = store::sessions::delete_by_user(&db, user.id, kept_session).await?;

@@ -2,9 +2,9 @@
 
 use super::store;
 use super::store::entries::{AuditFilter, AuditRow};
+use crate::accounts;
 use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext, Response, paging};
-use crate::state::AppState;
 use bytes::Bytes;
 use futures_util::stream;
 use hooks_core::Timestamp;
@@ -123,8 +123,8 @@ pub(crate) async fn export(
     };
 
     let export = AuditExport {
-        next_batch: Some(read_batch(&context.state, filter(query)?).await?),
-        state: context.state.clone(),
+        next_batch: Some(read_batch(&context, filter(query)?).await?),
+        context,
         format,
         header_line: match format {
             ExportFormat::Csv => CSV_HEADER,
@@ -143,7 +143,7 @@ pub(crate) async fn export(
 
 /// An export that is being sent.
 struct AuditExport {
-    state: AppState,
+    context: RequestContext,
     format: ExportFormat,
     /// The header line of a CSV file. Empty for other formats, and once it has been sent.
     header_line: &'static str,
@@ -157,12 +157,20 @@ struct ExportBatch {
     next_filter: Option<AuditFilter>,
 }
 
-async fn read_batch(state: &AppState, filter: AuditFilter) -> Result<ExportBatch, Error> {
-    let task_state = state.clone();
+/// Fails if the caller is no longer an administrator. This is checked for every batch, because a
+/// download can take hours.
+async fn read_batch(context: &RequestContext, filter: AuditFilter) -> Result<ExportBatch, Error> {
+    let state = context.state.clone();
+    let caller = context.caller.clone();
     let task_filter = filter.clone();
-    let task = state.runtime.spawn(async move {
-        let db = task_state.connection().await?;
-        store::entries::page(&db, &task_filter).await
+    let task = context.state.runtime.spawn(async move {
+        let current = accounts::reload_caller(&state, &caller).await?;
+        if !current.is_some_and(|caller| caller.is_admin()) {
+            return Err(Error::Unauthorized);
+        }
+
+        let db = state.connection().await?;
+        Ok(store::entries::page(&db, &task_filter).await?)
     });
     let page = task.await.map_err(|_| Error::Internal)??;
 
@@ -192,7 +200,7 @@ impl AuditExport {
         }
 
         if let Some(filter) = batch.next_filter {
-            match read_batch(&self.state, filter).await {
+            match read_batch(&self.context, filter).await {
                 Ok(next_batch) => self.next_batch = Some(next_batch),
                 // Cut the connection, so that nobody mistakes a partial file for a complete one.
                 Err(error) => return Err(std::io::Error::other(error.to_string())),

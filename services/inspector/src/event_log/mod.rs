@@ -4,7 +4,6 @@
 pub mod encoded;
 pub mod hint_samples;
 pub mod position;
-pub mod preview_row;
 pub mod titles;
 
 pub use hooks_inspector_domain::event_log::{filter_input, schemes, store};

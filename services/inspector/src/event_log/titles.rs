@@ -149,3 +149,19 @@ fn parse_body(headers: &[Header], body: &Bytes) -> Option<Value> {
 
     serde_json::from_slice(&format.json(body)?).ok()
 }
+
+/// An event as a row in the preview of a filter: its position in the list, and its title.
+#[derive(Debug, Clone)]
+pub struct PreviewRow {
+    pub event: ListPosition,
+    pub title: Title,
+}
+
+impl PreviewRow {
+    pub fn of(schemes: &Schemes, event: &Event) -> Self {
+        Self {
+            event: ListPosition::of_event(event),
+            title: Title::of(schemes, event),
+        }
+    }
+}

@@ -28,22 +28,13 @@ pub struct Caller {
     pub rights: Option<TokenRights>,
 }
 
-/// The result of checking a request's credentials.
-#[derive(derive_more::Debug)]
+/// The result of checking a request's credentials. The default is an anonymous caller.
+#[derive(derive_more::Debug, Default)]
 pub struct Identification {
     pub caller: Caller,
     /// The `Set-Cookie` header to respond with, if the session was extended.
     #[debug(skip)]
     pub renewed_cookie: Option<String>,
-}
-
-impl Identification {
-    pub fn anonymous() -> Self {
-        Self {
-            caller: Caller::default(),
-            renewed_cookie: None,
-        }
-    }
 }
 
 /// The sources that a caller may see.

@@ -28,4 +28,4 @@ pub use handler::{
 pub use host::{is_allowed_host, is_https, same_host, shares_cookies};
 pub use pairs::{Pairs, encode, period_start};
 pub use response::{Body, Response};
-pub(crate) use serve::{configure, healthz};
+pub(crate) use serve::configure;

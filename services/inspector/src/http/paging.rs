@@ -14,11 +14,6 @@ use uuid::Uuid;
 /// Rows per page, unless the query has a `limit`.
 pub const DEFAULT_LIMIT: i64 = 100;
 
-/// Decodes the query parameter `cursor` into the sort key after which the requested page begins.
-pub fn cursor<T: DeserializeOwned>(context: &RequestContext) -> Result<Option<T>, Error> {
-    decode(context.query.get("cursor"))
-}
-
 /// Decodes a cursor into its sort key.
 pub fn decode<T: DeserializeOwned>(cursor: Option<&str>) -> Result<Option<T>, Error> {
     let Some(text) = cursor else { return Ok(None) };

@@ -67,11 +67,6 @@ const DEFAULT_HEADERS: [(&str, &str); 7] = [
     ("Cache-Control", "no-store"),
 ];
 
-/// `GET /healthz`. Proxies and orchestrators call it with any host name.
-pub(crate) async fn healthz() -> HttpResponse {
-    hooks_core::telemetry::admin::healthz().await
-}
-
 /// Registers every route of the table, and a 405 response for the other methods of each path.
 pub fn configure(config: &mut web::ServiceConfig, table: &'static [Route]) {
     let mut paths: BTreeMap<&str, Vec<&'static Route>> = BTreeMap::new();
@@ -148,7 +143,8 @@ async fn serve(
     }
 
     let mut caller = Caller::default();
-    let admission = match admit(route, &request, payload, &state, &incoming, &mut caller).await {
+    let admission = admit(route, &request, payload, &state, &incoming, &mut caller).await;
+    let (context, renewed_cookie) = match admission {
         Ok(admission) => admission,
         Err(Error::Unauthorized) if route.is_page() && route.method == Method::Get => {
             return finish(&incoming, redirect_to_sign_in(&request));
@@ -159,7 +155,7 @@ async fn serve(
         Err(error) => return reject(&incoming, &caller, error),
     };
 
-    let mut response = match run_handler(route, admission.context, &state).await {
+    let mut response = match run_handler(route, context, &state).await {
         Ok(response) => response,
         Err(error) => return reject(&incoming, &caller, error),
     };
@@ -167,7 +163,7 @@ async fn serve(
     if route.access != Access::Public {
         response = response.with_header(ROLE_HEADER, caller.role().as_str());
     }
-    if let Some(cookie) = admission.renewed_cookie
+    if let Some(cookie) = renewed_cookie
         && response.header("Set-Cookie").is_none()
     {
         response = response.with_header("Set-Cookie", cookie);
@@ -197,14 +193,8 @@ fn redirect_to_sign_in(request: &HttpRequest) -> Response {
     Response::see_other(format!("/login?next={}", crate::http::encode(next)))
 }
 
-/// A request that has passed all checks.
-struct Admission {
-    context: RequestContext,
-    /// The `Set-Cookie` header to respond with, if the session was extended.
-    renewed_cookie: Option<String>,
-}
-
-/// Runs all checks that precede the handler.
+/// Runs all checks that precede the handler. Returns the handler's context, and the `Set-Cookie`
+/// header to respond with if the session was extended.
 ///
 /// `caller` is set as soon as the caller is known, so that an error page can be rendered for them.
 async fn admit(
@@ -214,7 +204,7 @@ async fn admit(
     state: &AppState,
     incoming: &IncomingRequest,
     caller: &mut Caller,
-) -> Result<Admission, Error> {
+) -> Result<(RequestContext, Option<String>), Error> {
     if !host::is_allowed_host(&incoming.host, &state.config) {
         return Err(Error::WrongHost);
     }
@@ -259,10 +249,7 @@ async fn admit(
         context.expect_no_members()?;
     }
 
-    Ok(Admission {
-        context,
-        renewed_cookie: identification.renewed_cookie,
-    })
+    Ok((context, identification.renewed_cookie))
 }
 
 /// Runs the CSRF check, with the token from the body if that is a form.
@@ -290,7 +277,7 @@ async fn identify(
     // Assets must load without the database. Shared caches may keep them, so they must not carry
     // the cookie of a renewed session either.
     if route.is_asset() {
-        return Ok(Identification::anonymous());
+        return Ok(Identification::default());
     }
 
     let cookie = incoming
@@ -298,7 +285,7 @@ async fn identify(
         .get(accounts::SESSION_COOKIE)
         .map(str::to_owned);
     if cookie.is_none() && incoming.header("authorization").is_none() {
-        return Ok(Identification::anonymous());
+        return Ok(Identification::default());
     }
 
     // Statements run on the runtime that owns the connections.
@@ -310,7 +297,7 @@ async fn identify(
 
     match task.await.map_err(|_| Error::Internal)? {
         Err(Error::Unauthorized | Error::SignInRequired(_)) if route.access == Access::Public => {
-            Ok(Identification::anonymous())
+            Ok(Identification::default())
         }
         other => other,
     }

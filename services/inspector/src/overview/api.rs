@@ -14,34 +14,13 @@ use crate::ui::period;
 use crate::ui::plot::SampledSpan;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
-use hooks_core::db::Connection;
 use hooks_ingest_api::store_problems::store_problems;
-use hooks_inspector_api::overview::{Overview, OverviewQuery, Period, Point};
+use hooks_inspector_api::overview::{Overview, OverviewQuery, Period};
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
 use time::OffsetDateTime;
 
 /// Ingest deletes rejected requests and their counts after this period.
 const REJECTIONS_KEPT: Period = Period::Day;
-
-/// The time series that concern the whole relay. Only callers who may see all sources get them.
-#[derive(Default)]
-struct RelaySeries {
-    pending: Vec<Point>,
-    lag: Vec<Point>,
-    rejected: Vec<Point>,
-    workers: Vec<Point>,
-}
-
-impl RelaySeries {
-    async fn read(db: &Connection, span: SampledSpan) -> Result<Self, Error> {
-        Ok(Self {
-            pending: series::values(db, TOTAL, "pending", span, Aggregate::Max).await?,
-            lag: series::values(db, TOTAL, "lag_seconds", span, Aggregate::Max).await?,
-            rejected: series::values(db, TOTAL, "rejected", span, Aggregate::Mean).await?,
-            workers: series::values(db, "alive", "push-worker", span, Aggregate::Min).await?,
-        })
-    }
-}
 
 /// Reads the overview, limited to what the caller may see, and the span that its time series cover.
 pub(crate) async fn read(
@@ -59,38 +38,44 @@ pub(crate) async fn read(
     let span = series::span(&db, counter, &subjects, period).await?;
     let ingest_rate = series::rate(&db, counter, &subjects, span).await?;
 
-    let mut relay_series = RelaySeries::default();
-    let mut backlog = None;
-    let mut processes = Vec::new();
-    if visible == VisibleSources::All {
-        relay_series = RelaySeries::read(&db, span).await?;
-        backlog = Some(samples::backlog(&db).await?);
-        processes = sources::store::listeners::processes(&db).await?;
-    }
-
     let heads = heads.iter().filter(|head| visible.covers(&head.source));
     let rejected_since = span.to - period::length(period.min(REJECTIONS_KEPT));
-    let overview = Overview {
+    let mut overview = Overview {
         at: Timestamp(OffsetDateTime::now_utc()),
         sources: heads.clone().count() as i64,
         listeners: heads.map(|head| head.listeners).sum(),
         events_per_minute: ingest_rate.last().map(|point| point.value),
-        pending: backlog.map(|backlog| backlog.pending),
-        lag_seconds: backlog.and_then(|backlog| backlog.lag_seconds),
-        failed: backlog.map(|backlog| backlog.failed),
+        pending: None,
+        lag_seconds: None,
+        failed: None,
         rejected: if context.caller.is_admin() {
             Some(rejections(&db, rejected_since).await?)
         } else {
             None
         },
-        processes,
+        processes: Vec::new(),
         store_problems: store_problems(&db).await?,
         ingest_rate,
-        pending_series: relay_series.pending,
-        lag_series: relay_series.lag,
-        rejected_series: relay_series.rejected,
-        workers_series: relay_series.workers,
+        pending_series: Vec::new(),
+        lag_series: Vec::new(),
+        rejected_series: Vec::new(),
+        workers_series: Vec::new(),
     };
+
+    // These concern the whole relay, so only callers who may see all sources get them.
+    if visible == VisibleSources::All {
+        let backlog = samples::backlog(&db).await?;
+        overview.pending = Some(backlog.pending);
+        overview.lag_seconds = backlog.lag_seconds;
+        overview.failed = Some(backlog.failed);
+        overview.processes = sources::store::listeners::processes(&db).await?;
+
+        let values = |name, subject, aggregate| series::values(&db, name, subject, span, aggregate);
+        overview.pending_series = values(TOTAL, "pending", Aggregate::Max).await?;
+        overview.lag_series = values(TOTAL, "lag_seconds", Aggregate::Max).await?;
+        overview.rejected_series = values(TOTAL, "rejected", Aggregate::Mean).await?;
+        overview.workers_series = values("alive", "push-worker", Aggregate::Min).await?;
+    }
     Ok((overview, span))
 }
 

@@ -2,8 +2,8 @@
 
 use crate::event_log::filter_input;
 use crate::event_log::hint_samples::{NEWEST_SAMPLES, encoding_advice, sample};
-use crate::event_log::preview_row::PreviewRow;
 use crate::event_log::store::{days, events};
+use crate::event_log::titles::PreviewRow;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_core::Timestamp;

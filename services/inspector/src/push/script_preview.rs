@@ -58,7 +58,7 @@ pub(crate) async fn preview(
     let stored_script = subscription.settings.transform.as_ref();
     let Some(script) = request.transform.as_ref().or(stored_script) else {
         let message = "is required, because the subscription has no script";
-        return Err(invalid("transform", message).into());
+        return Err(Error::invalid_field("transform", message));
     };
     let scripts = &context.state.scripts;
     scripts.check(script).await.map_err(OperatorError::from)?;
@@ -193,10 +193,6 @@ async fn newest(
     filter::newest_matching(context, &subscription.source, filter, count).await
 }
 
-fn invalid(field: &str, message: &str) -> OperatorError {
-    FieldError::new(field, message).into()
-}
-
 /// What a script did with one event.
 struct ScriptRun {
     result: ScriptResult,
@@ -275,7 +271,7 @@ pub(crate) async fn replayed_request(
 
 fn plan(settings: &SubscriptionSettings) -> Result<RequestPlan, OperatorError> {
     Ok(RequestPlan {
-        url: Url::parse(&settings.url).map_err(|_| invalid("url", "is not a valid URL"))?,
+        url: Url::parse(&settings.url).map_err(|_| FieldError::new("url", "is not a valid URL"))?,
         preserve_method: settings.preserve_method,
         preserve_path: settings.preserve_path,
         keep_proxy_headers: settings.keep_proxy_headers,

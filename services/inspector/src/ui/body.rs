@@ -270,7 +270,7 @@ fn json_block(json: &Json) -> Markup {
 }
 
 fn text_block(text: &str) -> Markup {
-    let end = boundary(text, MAX_TEXT_BYTES);
+    let end = text.floor_char_boundary(MAX_TEXT_BYTES);
     html! {
         pre id="body" tabindex="0" { (long_text(&text[..end])) }
         @if end < text.len() { p.quiet { "Only the beginning is shown." } }
@@ -286,21 +286,13 @@ pub fn long_text(text: &str) -> Markup {
     let mut chunks = Vec::new();
     let mut rest = text;
     while !rest.is_empty() {
-        let longest = &rest[..boundary(rest, CHUNK_BYTES)];
+        let longest = &rest[..rest.floor_char_boundary(CHUNK_BYTES)];
         let end = longest.rfind('\n').map_or(longest.len(), |at| at + 1);
         let (chunk, after) = rest.split_at(end);
         chunks.push(chunk);
         rest = after;
     }
     html! { @for chunk in chunks { span.chunk { (chunk) } } }
-}
-
-/// The last character boundary at or before `max`.
-fn boundary(text: &str, max: usize) -> usize {
-    (0..=max.min(text.len()))
-        .rev()
-        .find(|at| text.is_char_boundary(*at))
-        .unwrap_or(0)
 }
 
 fn form(fields: &[(String, String)]) -> Markup {

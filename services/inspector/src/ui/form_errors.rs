@@ -5,6 +5,7 @@
 
 use super::layout::{error_note, sentence};
 use super::wording::prose;
+use crate::http::Response;
 use crate::http::error::Error;
 use hooks_core::FieldError;
 use maud::{Markup, html};
@@ -13,6 +14,15 @@ use std::cell::RefCell;
 /// A message that starts with one of these verbs forms a sentence with the field's label, as in
 /// "Name is required."
 const VERBS: [&str; 6] = ["must ", "is ", "cannot ", "contains ", "has ", "applies "];
+
+/// Shows a form again with the error in its input. A server error gets the usual error page
+/// instead.
+pub fn form_again(error: Error, page: impl FnOnce(&Error) -> Response) -> Result<Response, Error> {
+    if !error.is_client_error() {
+        return Err(error);
+    }
+    Ok(page(&error).with_status(error.status()))
+}
 
 /// The errors of one form. The default has none.
 #[derive(Debug, Default)]

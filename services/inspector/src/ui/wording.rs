@@ -5,8 +5,17 @@ use hooks_core::Timestamp;
 pub use hooks_inspector_api::quantity::{size, took};
 pub use hooks_inspector_domain::wording::*;
 use maud::{Markup, Render, html};
+use serde_json::Value;
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
+
+/// A JSON value as text. A string has no quotes.
+pub fn json_text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
 
 /// Formats a time in UTC, to the second.
 pub fn to_the_second(at: impl Into<OffsetDateTime>) -> String {

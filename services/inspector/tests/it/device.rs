@@ -1,6 +1,6 @@
 //! Tests pairing a command line with an account.
 
-use crate::support::test_app::{As, Browser, PASSWORD, TestApp};
+use crate::support::test_app::{As, Browser, PASSWORD, RESET_PASSWORDS, TestApp};
 use serde_json::{Value, json};
 
 async fn start(app: &TestApp, body: Value) -> Value {
@@ -162,4 +162,32 @@ async fn pairing_codes_expire() {
         410
     );
     assert_eq!(poll(&app, &json!({"device_code": "x"})).await.0, 404);
+}
+
+#[tokio::test]
+async fn approved_pairing_that_nobody_fetched_expires() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let pairing = start(&app, json!({})).await;
+    let status = approve(&app, &ada, &pairing, PASSWORD, &["account"]).await;
+    assert_eq!(status, 303);
+
+    let expire = "update pairings set expires_at = now()";
+    app.db.execute(expire, &[]).await;
+
+    let (status, body) = poll(&app, &pairing).await;
+    assert_eq!(status, 410);
+    assert_eq!(body["error"]["code"], "expired");
+}
+
+#[tokio::test]
+async fn approval_fails_if_a_reset_overtakes_it() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let pairing = start(&app, json!({})).await;
+
+    let approval = approve(&app, &ada, &pairing, PASSWORD, &["account"]);
+    assert_eq!(app.overtake(approval, RESET_PASSWORDS).await, 401);
+
+    assert_eq!(poll(&app, &pairing).await.0, 202);
 }

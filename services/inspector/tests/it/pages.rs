@@ -2,6 +2,7 @@
 
 use crate::support::test_app::{As, Browser, PASSWORD, Stored, TestApp};
 use hooks_testkit::http::RawResponse;
+use std::collections::HashSet;
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 const EVIL: &str = "<script>alert(1)</script><img src=x onerror=alert(2)>\"'><svg/onload=alert(3)>";
@@ -40,6 +41,15 @@ fn assert_tags_are_closed(path: &str, page: &str) {
             opened.abs_diff(closed) <= tolerance,
             "{path}: {opened} <{tag}> and {closed} ends"
         );
+    }
+}
+
+/// Scripts and labels find an element by its id, and would get the wrong one of two.
+fn assert_ids_are_unique(path: &str, page: &str) {
+    let mut seen = HashSet::new();
+    for rest in page.split(" id=\"").skip(1) {
+        let (id, _) = rest.split_once('"').expect("a closing quote");
+        assert!(seen.insert(id), "{path}: two elements have the id {id}");
     }
 }
 
@@ -137,6 +147,7 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         assert_safe(&page);
         assert!(!page.text().contains("s3cret"), "{path}");
         assert_tags_are_closed(path, &page.text());
+        assert_ids_are_unique(path, &page.text());
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests sign-in, sessions and the protection of both.
 
 use crate::support::sign_in::{exhaust_limits, sign_in_with};
-use crate::support::test_app::{As, PASSWORD, TestApp};
+use crate::support::test_app::{As, PASSWORD, RESET_PASSWORDS, TestApp};
 use serde_json::json;
 
 #[tokio::test]
@@ -328,4 +328,23 @@ async fn unauthenticated_clients_do_not_block_a_sign_up_or_the_polls_of_a_pairin
         .await;
     assert_eq!(response.status, 303);
     assert_eq!(response.head.header_all("set-cookie").len(), 2);
+}
+
+#[tokio::test]
+async fn sign_in_fails_if_a_reset_or_deactivation_overtakes_it() {
+    let deactivate = "select from users for update; update users set deactivated_at = now()";
+
+    for change in [RESET_PASSWORDS, deactivate] {
+        let app = TestApp::open().await;
+        app.user("member", "mem@example.com", &["alpha"]).await;
+        app.db.execute("delete from sessions", &[]).await;
+
+        let sign_in = app.try_sign_in("mem@example.com", PASSWORD, &[]);
+        let response = app.overtake(sign_in, change).await;
+
+        assert_eq!(response.status, 401, "{change}");
+        assert!(app.db.query("select from sessions", &[]).await.is_empty());
+        let rejection = ("session.create".to_owned(), "rejected".to_owned());
+        assert!(app.audited().await.contains(&rejection));
+    }
 }

@@ -1,6 +1,6 @@
 //! Tests invites and the administration of users.
 
-use crate::support::test_app::{As, PASSWORD, TestApp};
+use crate::support::test_app::{As, PASSWORD, RESET_PASSWORDS, TestApp};
 use serde_json::json;
 
 #[tokio::test]
@@ -191,6 +191,55 @@ async fn password_change_ends_the_other_sessions() {
         .await;
     assert_eq!(response.status, 204);
     assert_eq!(app.get(As::Browser(&ada), "/api/me").await.status, 401);
+}
+
+#[tokio::test]
+async fn password_change_does_not_undo_a_reset_that_overtakes_it() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+
+    let fields = [
+        ("current_password", PASSWORD),
+        ("new_password", "another fine password"),
+    ];
+    let change = app.form(Some(&ada), "/me/password", &fields);
+    assert_eq!(app.overtake(change, RESET_PASSWORDS).await.status, 401);
+
+    let reset_users = "select from users where password_hash = 'reset'";
+    assert_eq!(app.db.query(reset_users, &[]).await.len(), 1);
+}
+
+#[tokio::test]
+async fn reset_ends_the_session_of_a_sign_in_that_overtakes_it() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+
+    let path = format!("/api/users/{}/reset-password", member.user_id);
+    let body = json!({"new_password": "another fine password"});
+    let reset = app.call(As::Token(&admin), "POST", &path, body);
+    let sign_in = "select from users for no key update;
+        insert into sessions (id, user_id, secret_hash, expires_at, user_agent)
+        select gen_random_uuid(), id, sha256('x'), now() + interval '1 day', '' from users";
+    assert_eq!(app.overtake(reset, sign_in).await.status, 204);
+
+    assert!(app.db.query("select from sessions", &[]).await.is_empty());
+}
+
+#[tokio::test]
+async fn audit_export_is_cut_off_when_its_administrator_is_demoted() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let two_batches = "insert into audit (actor, action, subject)
+        select 'a', 'b', 'c' from generate_series(1, 600)";
+    app.db.execute(two_batches, &[]).await;
+
+    let export = app.get(As::Browser(&ada), "/api/audit/export");
+    let demote = "lock table audit; update users set role = 'member'";
+    let response = app.overtake(export, demote).await;
+
+    assert_eq!(response.status, 200);
+    assert!(!response.complete);
 }
 
 #[tokio::test]

@@ -1,8 +1,10 @@
 //! Tests the pages that add, set up, edit, delete and restore sources.
 
+use crate::support::operator_role::{store, subscribe};
 use crate::support::source_pages::{Admin, SECRET, assert_has, between, result_link};
 use crate::support::test_app::{As, Stored};
 use hooks_ingest_api::recovery::RecoveryReport;
+use hooks_testkit::relay::replay_request;
 use hooks_testkit::until;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -524,4 +526,30 @@ async fn link_beside_the_secret_cancels_failed_pending_and_unreached_events() {
     .await;
     db.wait_for("select cursor from subscription_cursors", "3")
         .await;
+}
+
+#[tokio::test]
+async fn cancelling_after_a_leak_selects_by_the_source_of_the_event() {
+    let ada = Admin::open("push: {allow_destinations: [loopback]}\n").await;
+    let app = &ada.app;
+    let admin = app.admin_token().await;
+    store(app, "alpha", 1).await;
+    store(app, "beta", 1).await;
+
+    // Each event is replayed to the subscription of the other source.
+    for (event, other_source) in [("alpha/1", "beta"), ("beta/1", "alpha")] {
+        let id = subscribe(app, &admin, other_source).await;
+        let replay = replay_request(event, json!([id]));
+        let response = app
+            .call(As::Token(&admin), "POST", "/api/events/replay", replay)
+            .await;
+        assert!(response.status < 300, "{}", response.text());
+    }
+
+    let fields = [("all", "1"), ("undelivered", "1"), ("source", "alpha")];
+    assert_eq!(ada.post("/deliveries/cancel", &fields).await.status, 303);
+
+    let states = "select string_agg(source || ' ' || state, ', ' order by source) from deliveries";
+    let states: String = app.db.query_one(states, &[]).await.get(0);
+    assert_eq!(states, "alpha cancelled, beta pending");
 }

@@ -5,6 +5,8 @@ use crate::support::test_app::{As, Browser, Stored, TestApp};
 use crate::support::workspace::{Mixed, attributes, listed, mixed, states};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::proxy::{At, Proxy};
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 
@@ -342,6 +344,25 @@ async fn histogram_claims_no_count_for_times_before_its_bars() {
 
     let partly_covered = text_of(&format!("{from}&source=alpha")).await;
     assert_order(&partly_covered, &["3 events in the last 7 days"]);
+}
+
+#[tokio::test]
+async fn counting_since_1970_reads_only_the_days_on_which_sources_began() {
+    let db = TestDb::create().await;
+    let url = db.url_for("inspector");
+    let link = Proxy::to_database(&url).await;
+    let days_read = link.count(At::statement("sources::YOUNG"));
+
+    let app = TestApp::on(db, &format!("database_url: {}", link.url(&url))).await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    app.store("beta", "10 days", &[Stored::default(); 4]).await;
+
+    let path = "/events?from=1970-01-01T00:00:00Z";
+    let page = app.get(As::Browser(&ada), path).await.text();
+
+    let menu_entry = r#"beta</span> <span class="end hint num">4</span>"#;
+    assert!(page.contains(menu_entry), "{page}");
+    assert!((1..10).contains(&days_read.fired()), "{days_read:?}");
 }
 
 #[tokio::test]

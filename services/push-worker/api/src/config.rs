@@ -1,7 +1,6 @@
 //! The section `push` of `hooks.yaml`, and the rules between its keys.
 
 use crate::RetrySchedule;
-use hooks_core::FieldError;
 use hooks_core::config::{ConfigTable, Retention};
 use hooks_core::service::dev;
 use hooks_http1::Proxy;
@@ -174,36 +173,12 @@ pub struct DeliverySettings {
     pub retry: RetrySchedule,
     /// Whether to store the beginning of error responses for all subscriptions.
     pub record_error_responses: bool,
-    /// The destinations that are allowed besides public addresses: address ranges, `loopback` or
-    /// `private`.
-    pub allow_destinations: Vec<String>,
+    /// The destinations that `allow_destinations`, `proxy` and `no_proxy` allow.
+    pub policy: Policy,
     /// The URL of the proxy for requests to receivers.
     pub proxy: Option<String>,
-    /// The hosts that are reached without the proxy: domains (with their subdomains), addresses and
-    /// address ranges.
-    pub no_proxy: Vec<String>,
-}
-
-/// Reads one entry of `allow_destinations`. An entry may be empty or list several destinations
-/// separated by commas, so that it can come from an environment variable.
-///
-/// # Errors
-/// If a destination is not `loopback`, `private` or an address range.
-pub fn parse_destinations(entry: &str) -> Result<Vec<String>, FieldError> {
-    let mut destinations = Vec::new();
-
-    for text in entry.split([',', ' ']).filter(|text| !text.is_empty()) {
-        let is_valid =
-            matches!(text, "loopback" | "private") || text.parse::<ipnet::IpNet>().is_ok();
-        if !is_valid {
-            let message = format!(
-                "`{text}` is not valid: use `loopback`, `private` or a range such as 10.0.0.0/8"
-            );
-            return Err(message.into());
-        }
-        destinations.push(text.to_owned());
-    }
-    Ok(destinations)
+    /// The hosts that are reached through `proxy`, which are those that `no_proxy` doesn't name.
+    pub proxied: ProxiedHosts,
 }
 
 impl DeliverySettings {
@@ -218,68 +193,53 @@ impl DeliverySettings {
             }),
         };
 
-        let mut allow_destinations = Vec::new();
-        let entries = table.texts("allow_destinations").unwrap_or_default();
-        for (index, text) in entries.iter().enumerate() {
-            match parse_destinations(text) {
-                Ok(destinations) => allow_destinations.extend(destinations),
-                Err(error) => table.reject(&format!("allow_destinations[{index}]"), error),
-            }
-        }
-
-        let settings = Self {
-            retry,
-            allow_destinations,
-            record_error_responses: table.flag("record_error_responses").unwrap_or(false),
-            proxy: table.text("proxy"),
-            no_proxy: table.texts("no_proxy").unwrap_or_default(),
-        };
-        settings.check_proxy(table);
-        settings
-    }
-
-    /// Rejects the proxy settings with which a worker would not start.
-    fn check_proxy(&self, table: &ConfigTable<'_>) {
-        if let Some(url) = &self.proxy
-            && let Err(error) = Proxy::parse(url, ProxiedHosts::default())
-        {
-            let message = format!("{error}; use one such as http://proxy.example.com:3128");
-            table.reject("proxy", message);
-        }
-
-        if let Err(error) = ProxiedHosts::parse(self.proxy.is_some(), &self.no_proxy) {
-            let key = format!("no_proxy[{}]", error.index);
-            table.reject(
-                &key,
-                "must be a name, an address or a range, without a scheme or a port",
-            );
-        }
-    }
-
-    /// Returns the destinations that `allow_destinations`, `proxy` and `no_proxy` allow.
-    ///
-    /// # Errors
-    /// If an entry of these lists is invalid.
-    pub fn policy(&self) -> Result<Policy, FieldError> {
-        let policy = Policy::parse(&self.allow_destinations).map_err(|error| error.to_string())?;
+        let allowed = read_allowed_destinations(table);
+        let record_error_responses = table.flag("record_error_responses").unwrap_or(false);
+        let (proxy, proxied) = read_proxy(table);
         let container_host = if dev::in_compose() {
             Some(dev::COMPOSE_HOST)
         } else {
             None
         };
 
-        Ok(policy
-            .with_proxy(self.proxied()?)
-            .in_container(container_host))
+        Self {
+            retry,
+            record_error_responses,
+            policy: allowed
+                .with_proxy(proxied.clone())
+                .in_container(container_host),
+            proxy,
+            proxied,
+        }
+    }
+}
+
+/// Reads `allow_destinations`, and rejects each invalid entry under its own key.
+fn read_allowed_destinations(table: &ConfigTable<'_>) -> Policy {
+    let entries = table.texts("allow_destinations").unwrap_or_default();
+    for (index, entry) in entries.iter().enumerate() {
+        if let Err(error) = Policy::parse(entry) {
+            table.reject(&format!("allow_destinations[{index}]"), error.to_string());
+        }
+    }
+    Policy::parse(&entries.join(",")).unwrap_or_default()
+}
+
+/// Reads `proxy` and `no_proxy`, and rejects the values with which a worker would not start.
+fn read_proxy(table: &ConfigTable<'_>) -> (Option<String>, ProxiedHosts) {
+    let proxy = table.text("proxy");
+    let no_proxy = table.texts("no_proxy").unwrap_or_default();
+
+    if let Some(url) = &proxy
+        && let Err(error) = Proxy::parse(url, ProxiedHosts::default())
+    {
+        let message = format!("{error}; use one such as http://proxy.example.com:3128");
+        table.reject("proxy", message);
     }
 
-    /// Returns the hosts that are reached through `proxy`.
-    ///
-    /// # Errors
-    /// If an entry of `no_proxy` is not a name, an address or a range.
-    pub fn proxied(&self) -> Result<ProxiedHosts, FieldError> {
-        // The error begins with its key, such as `no_proxy[0]`.
-        ProxiedHosts::parse(self.proxy.is_some(), &self.no_proxy)
-            .map_err(|error| format!("push.{error}").into())
-    }
+    let proxied = ProxiedHosts::parse(proxy.is_some(), &no_proxy).unwrap_or_else(|error| {
+        table.reject(&format!("no_proxy[{}]", error.index), error.to_string());
+        ProxiedHosts::default()
+    });
+    (proxy, proxied)
 }

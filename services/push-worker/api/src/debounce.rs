@@ -4,7 +4,6 @@ use hooks_core::FieldError;
 use hooks_core::timing::duration::{self, ExactDuration};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
@@ -16,7 +15,8 @@ const EXPECTED: &str = "must be a duration from 1s to 1h, such as 30s or 5m";
 /// How long a delivery waits for a newer event with the same ordering key.
 ///
 /// It is written like `30s`, which PostgreSQL also reads as an interval.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", ExactDuration::from(self.0))]
 #[serde(try_from = "Value", into = "String")]
 pub struct Debounce(pub Duration);
 
@@ -68,12 +68,6 @@ impl TryFrom<Value> for Debounce {
 
     fn try_from(value: Value) -> Result<Self, FieldError> {
         value.as_str().unwrap_or_default().parse()
-    }
-}
-
-impl fmt::Display for Debounce {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", ExactDuration::from(self.0))
     }
 }
 

@@ -8,7 +8,6 @@ use hooks_core::timing::duration::{self, ExactDuration};
 use hooks_verify::signature_lifetime;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
@@ -30,7 +29,8 @@ const SHORT_TIMEOUT: Timeout = Timeout(Duration::from_secs(3));
 /// The time limit of each attempt of a subscription.
 ///
 /// It is written like `45s`, which PostgreSQL also reads as an interval.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", ExactDuration::from(self.0))]
 #[serde(try_from = "Value", into = "String")]
 pub struct Timeout(pub Duration);
 
@@ -58,12 +58,6 @@ impl TryFrom<Value> for Timeout {
 
     fn try_from(value: Value) -> Result<Self, FieldError> {
         value.as_str().unwrap_or_default().parse()
-    }
-}
-
-impl fmt::Display for Timeout {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", ExactDuration::from(self.0))
     }
 }
 

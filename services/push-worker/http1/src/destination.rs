@@ -48,7 +48,7 @@ const METADATA: [IpAddr; 13] = [
 
 /// An entry of the allowed destinations that is not `loopback`, `private` or an address range.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{entry}` is not loopback, private or an address range")]
+#[error("`{entry}` is not valid: use `loopback`, `private` or a range such as 10.0.0.0/8")]
 pub struct ParsePolicyError {
     /// The entry as written.
     pub entry: String,
@@ -194,14 +194,15 @@ impl Policy {
         }
     }
 
-    /// Parses `push.allow_destinations`: `loopback`, `private`, or address ranges.
+    /// Parses `push.allow_destinations`: `loopback`, `private`, or address ranges. Commas or spaces
+    /// separate them, so that the list can come from an environment variable. It may be empty.
     ///
     /// # Errors
     /// The first entry that is none of these.
-    pub fn parse(entries: &[String]) -> Result<Self, ParsePolicyError> {
+    pub fn parse(list: &str) -> Result<Self, ParsePolicyError> {
         let mut policy = Self::default();
-        for entry in entries {
-            match entry.as_str() {
+        for entry in list.split([',', ' ']).filter(|entry| !entry.is_empty()) {
+            match entry {
                 "loopback" => policy.loopback = true,
                 "private" => policy.private = true,
                 range => {
@@ -429,8 +430,7 @@ mod tests {
     use super::*;
 
     fn policy(entries: &[&str]) -> Policy {
-        let entries: Vec<String> = entries.iter().map(ToString::to_string).collect();
-        Policy::parse(&entries).expect("valid entries")
+        Policy::parse(&entries.join(",")).expect("valid entries")
     }
 
     fn rejected_kind(policy: &Policy, url: &str) -> Option<AddressKind> {
@@ -571,7 +571,7 @@ mod tests {
             rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.2.2.3"),
             Some(AddressKind::Private)
         );
-        assert!(Policy::parse(&["everything".to_owned()]).is_err());
+        assert!(Policy::parse("everything").is_err());
     }
 
     #[test]

@@ -32,7 +32,8 @@ pub fn forwarded_headers(stored: &[Header]) -> impl Iterator<Item = &Header> {
     })
 }
 
-fn is_hop_by_hop(lowercase_name: &[u8]) -> bool {
+/// Whether a header describes the connection or the framing of the body.
+pub fn is_hop_by_hop(lowercase_name: &[u8]) -> bool {
     let is_listed = HOP_BY_HOP
         .iter()
         .any(|listed| listed.as_bytes() == lowercase_name);

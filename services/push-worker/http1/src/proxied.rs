@@ -16,10 +16,7 @@ pub struct ProxiedHosts {
 /// An invalid entry in `no_proxy`. The error doesn't quote the entry, because it may be a URL with
 /// a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "no_proxy[{index}] is not valid: use one name such as corp.example.com, which includes its \
-     subdomains, an address, or a range such as 10.0.0.0/8, without a scheme or a port"
-)]
+#[error("must be a name, an address or a range, without a scheme or a port")]
 pub struct NoProxyError {
     /// The position of the entry, counted from 0.
     pub index: usize,

@@ -2,7 +2,7 @@
 
 use crate::hop::can_be_mistaken_for;
 use bytes::Bytes;
-use hooks_verify::Header;
+use hooks_verify::{Header, SigningChanges};
 use std::io::{Error, Result};
 use url::Url;
 
@@ -47,32 +47,36 @@ impl Request {
             .any(|(existing, _)| existing.eq_ignore_ascii_case(name.as_bytes()))
     }
 
-    /// Applies the changes that a new signature needs. Removes the headers named in `replaced`,
-    /// sets `headers`, adds the `defaults` that are missing, and sets the `query` parameters. `url`
-    /// is the destination, from which the target is rebuilt if the query changes.
-    pub fn rewrite(
-        &mut self,
-        url: &Url,
-        replaced: &[String],
-        headers: &[(String, String)],
-        defaults: &[(String, String)],
-        query: &[(String, String)],
-    ) {
-        for name in replaced.iter().chain(headers.iter().map(|(name, _)| name)) {
+    /// Makes the changes that a signer has returned. Removes the headers named in `replaces`, sets
+    /// `headers`, adds the `defaults` that are missing, and sets the `query` parameters and the
+    /// `body`. `url` is the destination, from which the target is rebuilt if the query changes.
+    pub fn apply_signature(&mut self, url: &Url, changes: SigningChanges) {
+        let SigningChanges {
+            headers,
+            defaults,
+            query,
+            body,
+            replaces,
+        } = changes;
+
+        for name in replaces.iter().chain(headers.iter().map(|(name, _)| name)) {
             self.remove(name);
         }
 
-        for (name, value) in headers {
+        for (name, value) in &headers {
             self.add(name, value);
         }
-        for (name, value) in defaults {
+        for (name, value) in &defaults {
             if !self.has(name) {
                 self.add(name, value);
             }
         }
 
         if !query.is_empty() {
-            self.target = target_with(url, query);
+            self.target = target_with(url, &query);
+        }
+        if let Some(body) = body {
+            self.body = body.into();
         }
     }
 

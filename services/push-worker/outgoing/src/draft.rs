@@ -4,7 +4,7 @@
 use crate::overrides::is_override_header;
 use crate::plan::{CREDENTIAL_HEADERS, OutgoingEvent, RequestPlan, SendReason, is_among};
 use crate::script::{Outcome, Runner, ScriptInput, ScriptRun, TransformedRequest};
-use crate::signing::{Signing, apply_signature, hooks_signature};
+use crate::signing::{Signing, hooks_signature};
 use crate::sub_path::{SubPath, UnsafePath};
 use hooks_core::net::hops::{HOPS, hops};
 use hooks_http1::{Request, forwarded_headers, request_target};
@@ -351,7 +351,7 @@ fn sign_event(
         now,
     };
     let changes = signing.changes(message)?;
-    apply_signature(request, url, changes);
+    request.apply_signature(url, changes);
     Ok(())
 }
 

@@ -11,5 +11,5 @@ mod sub_path;
 
 pub use draft::{Draft, FinishError, Script, USER_AGENT};
 pub use plan::{OutgoingEvent, RequestPlan, SendReason};
-pub use signing::{Signing, apply_signature, hooks_signature};
+pub use signing::{Signing, hooks_signature};
 pub use sub_path::UnsafePath;

@@ -76,14 +76,24 @@ pub fn is_override_header(name: &[u8]) -> bool {
 
 /// Whether a query parameter with this decoded name can override the method.
 pub fn is_override_parameter(name: &str) -> bool {
-    // PHP ignores leading spaces and all that follows a NUL. PHP and Rack let `a[]` replace `a`,
-    // and Rack reads `[a]` as `a`.
-    let name = name
-        .trim_start_matches([' ', '[', ']'])
-        .split(['\0', '[', ']'])
-        .next()
-        .unwrap_or_default();
+    readings(name).iter().any(|reading| {
+        METHOD_PARAMETERS.contains(&reading.as_str()) || METHOD_HEADERS.contains(&reading.as_str())
+    })
+}
 
-    let canonical = canonical(name.as_bytes());
-    METHOD_PARAMETERS.contains(&canonical.as_str()) || METHOD_HEADERS.contains(&canonical.as_str())
+/// Whether a server could take two decoded names for the same query parameter.
+pub fn is_same_parameter(name: &str, other: &str) -> bool {
+    let others = readings(other);
+    readings(name).iter().any(|name| others.contains(name))
+}
+
+/// The [`canonical`] names under which servers may store a query parameter.
+fn readings(name: &str) -> [String; 2] {
+    // PHP ignores leading spaces and all that follows a NUL, and Rack reads `[a]` as `a`.
+    let name = name.trim_start_matches([' ', '[', ']']);
+    let whole = name.split('\0').next().unwrap_or_default();
+
+    // PHP and Rack let `a[]` replace `a`. The whole name counts too: PHP reads `a[b` as `a_b`.
+    let root = whole.split(['[', ']']).next().unwrap_or_default();
+    [root, whole].map(|reading| canonical(reading.as_bytes()))
 }

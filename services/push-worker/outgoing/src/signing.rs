@@ -70,11 +70,11 @@ impl Signing {
             now,
         };
         let changes = self.changes(message)?;
-        apply_signature(request, url, changes);
+        request.apply_signature(url, changes);
         Ok(())
     }
 
-    /// The changes that sign a message, for [`apply_signature`].
+    /// The changes that sign a message, for [`Request::apply_signature`].
     pub(crate) fn changes(&self, message: Message<'_>) -> Result<SigningChanges, SignError> {
         match self {
             Self::StandardWebhooks(signer) => {
@@ -91,22 +91,6 @@ impl Signing {
             }
             Self::Preset(signer) | Self::Source(signer) => signer.sign(&message),
         }
-    }
-}
-
-/// Makes the changes that a signer has returned for a request to `url`.
-pub fn apply_signature(request: &mut Request, url: &Url, signed: SigningChanges) {
-    let SigningChanges {
-        headers,
-        defaults,
-        query,
-        body,
-        replaces,
-    } = signed;
-
-    request.rewrite(url, &replaces, &headers, &defaults, &query);
-    if let Some(body) = body {
-        request.body = body.into();
     }
 }
 

@@ -1,6 +1,6 @@
 //! Appends the path and query of an event to the URL of its receiver.
 
-use crate::overrides::is_override_parameter;
+use crate::overrides::{is_override_parameter, is_same_parameter};
 use hooks_verify::mask::MASK;
 use percent_encoding::percent_decode_str;
 use url::{Url, form_urlencoded};
@@ -99,14 +99,10 @@ impl SubPath {
 /// Whether a parameter is safe to append: it must not override the HTTP method or a parameter of
 /// `base_query`.
 fn may_append(pair: &str, base_query: &str) -> bool {
-    if pairs(base_query).any(|base_pair| overrides(&name(pair), &name(base_pair))) {
-        return false;
-    }
-
-    // Some servers also separate parameters with `;`.
-    !pair
-        .split(';')
-        .any(|part| is_override_parameter(&name(part)))
+    names(pair).all(|name| {
+        let repeats_base = names(base_query).any(|base_name| is_same_parameter(&name, &base_name));
+        !repeats_base && !is_override_parameter(&name)
+    })
 }
 
 fn check_path(path: &str) -> Result<(), UnsafePath> {
@@ -138,19 +134,13 @@ pub fn pairs(query: &str) -> impl Iterator<Item = &str> {
     query.split('&').filter(|pair| !pair.is_empty())
 }
 
-/// The decoded name of a parameter. In lower case, because ASP.NET ignores case.
-fn name(pair: &str) -> String {
-    form_urlencoded::parse(pair.as_bytes())
-        .next()
+/// The decoded names of a query's parameters. In lower case, because ASP.NET ignores case.
+fn names(query: &str) -> impl Iterator<Item = String> {
+    // Some servers also separate parameters with `;`.
+    query
+        .split(';')
+        .flat_map(|part| form_urlencoded::parse(part.as_bytes()))
         .map(|(name, _)| name.to_lowercase())
-        .unwrap_or_default()
-}
-
-/// Whether a server could let the parameter `name` replace `base_name`. PHP and Rack also let `a[]`
-/// replace `a`.
-fn overrides(name: &str, base_name: &str) -> bool {
-    name.strip_prefix(base_name)
-        .is_some_and(|rest| rest.is_empty() || rest.starts_with('['))
 }
 
 #[cfg(test)]
@@ -199,6 +189,24 @@ mod tests {
             ),
         ] {
             assert_eq!(joined(base, target).as_deref(), Ok(expected));
+        }
+    }
+
+    #[test]
+    fn no_spelling_overrides_a_parameter_of_the_url() {
+        let base = "/in?id=1&tenant_id=1";
+        for query in [
+            "x=1;id=2",
+            "+id=2",
+            "id%00x=2",
+            "[id]=2",
+            "tenant.id=2",
+            "tenant+id=2",
+            "tenant[id=2",
+        ] {
+            let target = format!("/ingest/shop?{query}&tenant=a;b");
+            let expected = format!("{base}&tenant=a;b");
+            assert_eq!(joined(base, &target), Ok(expected), "{query}");
         }
     }
 

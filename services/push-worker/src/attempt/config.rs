@@ -3,7 +3,6 @@
 use crate::attempt::sender::{HttpSender, Sender};
 use crate::config::PushConfig;
 use hooks_core::service::StartError;
-use hooks_http1::destination::Policy;
 use hooks_push_api::config::PushSettings;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -17,8 +16,6 @@ pub type WrapSender = dyn Fn(Arc<dyn Sender>) -> Arc<dyn Sender> + Send + Sync;
 pub struct WorkerConfig {
     /// The section `push`. A reload doesn't change its `concurrency` and `max_connections`.
     pub push: PushSettings,
-    /// The destinations that requests may go to.
-    pub policy: Policy,
     /// Each version has its own sender and connection pool, so no connection through an old proxy
     /// is reused.
     #[debug(skip)]
@@ -31,10 +28,10 @@ pub struct WorkerConfig {
 }
 
 impl WorkerConfig {
-    /// Builds the destination policy and the sender for a configuration.
+    /// Builds the sender for a configuration.
     ///
     /// # Errors
-    /// If the proxy or the destinations are invalid, or if TLS cannot be set up.
+    /// If the proxy is invalid, or if TLS cannot be set up.
     pub fn new(config: &PushConfig, wrap_sender: &WrapSender) -> Result<Self, StartError> {
         let paused = config
             .file_sources()
@@ -43,7 +40,6 @@ impl WorkerConfig {
 
         Ok(Self {
             push: config.push.clone(),
-            policy: config.push.delivery.policy()?,
             sender: wrap_sender(Arc::new(HttpSender::new(&config.push)?)),
             public_url: config.public_url.clone(),
             paused_sources: paused.map(|source| source.name.clone()).collect(),

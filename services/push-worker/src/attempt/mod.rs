@@ -3,6 +3,7 @@
 pub mod backoff;
 mod chat;
 pub mod config;
+pub mod context;
 pub mod credentials;
 pub mod deliver;
 pub mod error_readers;

@@ -7,14 +7,10 @@
 //! the column `probe_at` serves as a lease. If a probe succeeds and the previous probe failed, the
 //! oldest pending delivery becomes due.
 
-use crate::attempt::config::LiveConfig;
-use crate::attempt::network::Network;
+use crate::attempt::context::RequestContext;
 use crate::attempt::request;
-use crate::attempt::subscription::PreparedSubscription;
 use crate::store::{self, Probe};
-use hooks_core::db::{Pool, StoreError};
-use hooks_core::secrets::sealed::Keyring;
-use hooks_core::sources::LiveSources;
+use hooks_core::db::StoreError;
 use hooks_push_api::Outcome;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,27 +23,17 @@ const CONCURRENCY: usize = 64;
 /// How often to look for due probes.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// What all probes share.
-#[derive(Debug)]
-pub struct Prober {
-    pub network: Network,
-    pub pool: Pool,
-    pub config: LiveConfig,
-    pub keyring: Keyring,
-    pub sources: LiveSources,
-}
-
 /// Sends due probes until shutdown.
-pub async fn run(prober: Arc<Prober>, shutdown: CancellationToken) {
+pub async fn run(context: Arc<RequestContext>, shutdown: CancellationToken) {
     let mut open_probes = JoinSet::new();
     loop {
         // Remove the probes that have ended.
         while open_probes.try_join_next().is_some() {}
 
-        match start(&prober, CONCURRENCY - open_probes.len()).await {
+        match start(&context, CONCURRENCY - open_probes.len()).await {
             Ok(probes) => {
                 for probe in probes {
-                    open_probes.spawn(send(prober.clone(), probe));
+                    open_probes.spawn(send(context.clone(), probe));
                 }
             }
             Err(error) => log::debug!("cannot look for due probes: {error}"),
@@ -60,9 +46,9 @@ pub async fn run(prober: Arc<Prober>, shutdown: CancellationToken) {
     }
 }
 
-async fn start(prober: &Prober, limit: usize) -> Result<Vec<Probe>, StoreError> {
-    let connection = prober.pool.get().await?;
-    let config = prober.config.current();
+async fn start(context: &RequestContext, limit: usize) -> Result<Vec<Probe>, StoreError> {
+    let connection = context.pool.get().await?;
+    let config = context.config.current();
 
     let probes = store::start_probes(
         &connection,
@@ -74,9 +60,9 @@ async fn start(prober: &Prober, limit: usize) -> Result<Vec<Probe>, StoreError> 
     Ok(probes)
 }
 
-async fn send(prober: Arc<Prober>, probe: Probe) {
+async fn send(context: Arc<RequestContext>, probe: Probe) {
     let subscription = probe.subscription.id.as_str();
-    match try_send(&prober, &probe).await {
+    match try_send(&context, &probe).await {
         Ok(true) => {
             log::info!(subscription; "the receiver responds again, retrying its oldest delivery")
         }
@@ -87,28 +73,16 @@ async fn send(prober: Arc<Prober>, probe: Probe) {
 
 /// Sends a probe and stores its result. Returns true if the receiver has recovered, and a delivery
 /// was made due early as a result.
-async fn try_send(prober: &Prober, probe: &Probe) -> Result<bool, StoreError> {
-    let Prober {
-        network,
-        pool,
-        config,
-        keyring,
-        sources,
-    } = prober;
-    let subscription = PreparedSubscription::new(
-        &probe.subscription,
-        keyring,
-        &sources.current(),
-        config.current(),
-    );
+async fn try_send(context: &RequestContext, probe: &Probe) -> Result<bool, StoreError> {
+    let subscription = context.prepare(&probe.subscription);
 
-    let result = request::probe(network, &subscription).await;
+    let result = request::probe(&context.network, &subscription).await;
     let has_failed = match result.outcome {
         // No request was sent, so nothing new is known.
         Outcome::NotAllowed | Outcome::Unsendable => probe.follows_failure,
         _ => result.is_receiver_down(),
     };
 
-    let connection = pool.get().await?;
+    let connection = context.pool.get().await?;
     Ok(store::finish_probe(&connection, probe, has_failed, result.retry_after).await?)
 }

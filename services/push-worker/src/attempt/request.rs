@@ -56,7 +56,7 @@ pub async fn resolve(
     network: &Network,
     subscription: &PreparedSubscription,
 ) -> Result<Destination, AttemptResult> {
-    let policy = &subscription.config.policy;
+    let policy = &subscription.config.push.delivery.policy;
     let deadline = Instant::now() + subscription.timeout;
 
     let url = policy

@@ -132,16 +132,13 @@ impl HttpSender {
     pub fn new(settings: &PushSettings) -> Result<Self, StartError> {
         let tls = hooks_http1::tls().map_err(|error| format!("TLS cannot be set up: {error}"))?;
 
-        let proxied = settings.delivery.proxied()?;
         let proxy = settings
             .delivery
             .proxy
             .as_deref()
-            .map(|url| Proxy::parse(url, proxied))
-            .transpose();
-        let proxy = proxy.map_err(|error| {
-            format!("push.proxy {error}; use one such as http://proxy.example.com:3128")
-        })?;
+            .map(|url| Proxy::parse(url, settings.delivery.proxied.clone()))
+            .transpose()
+            .map_err(|error| format!("push.proxy {error}"))?;
 
         Ok(Self {
             connector: Connector::new(tls, proxy),
@@ -171,7 +168,7 @@ impl HttpSender {
         let Connection { stream, peer } = match idle_connection {
             Some(connection) => connection,
             None => tokio::select! {
-                // Check the deadline first, so that no request is sent after it.
+                // Check the deadline first, so that no connection is opened after it.
                 biased;
                 reason = interruption(deadline, cut_off) => return Err(reason),
                 connected = self.connect(&route) => connected?,
@@ -187,6 +184,12 @@ impl HttpSender {
             if !may_send {
                 return Err(SendError::Withheld);
             }
+        }
+
+        // No request may start once the attempt has to end. This reads the clock, because after a
+        // stall the deadline's timer may not have fired yet.
+        if Instant::now() >= deadline || cut_off.is_cancelled() {
+            return Err(interruption(deadline, cut_off).await);
         }
 
         let head = self.connector.head(&outgoing.request, &route);
@@ -393,7 +396,49 @@ impl Sender for HttpSender {
 mod tests {
     use super::*;
     use futures_util::FutureExt;
-    use tokio::io::AsyncWriteExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    #[tokio::test]
+    async fn no_request_starts_late_on_a_pooled_connection() {
+        let sender = HttpSender {
+            connector: Connector::new(hooks_http1::tls().expect("TLS"), None),
+            connect_timeout: Duration::from_secs(60),
+        };
+        let peer: SocketAddr = "127.0.0.1:9".parse().expect("an address");
+        let outgoing = OutgoingRequest {
+            url: Url::parse("http://127.0.0.1:9/").expect("a URL"),
+            request: Request {
+                method: "POST".to_owned(),
+                target: "/".to_owned(),
+                headers: Vec::new(),
+                body: Bytes::new(),
+            },
+            tls: None,
+            erasure_check: None,
+            needed_body: None,
+            error_recording: None,
+        };
+        let route = Route::to(&outgoing.url, vec![peer]).expect("a route");
+        let cancelled = CancellationToken::new();
+        cancelled.cancel();
+
+        for (deadline, cut_off) in [
+            (Instant::now(), CancellationToken::new()),
+            (Instant::now() + Duration::from_secs(60), cancelled),
+        ] {
+            let (client, mut server) = tokio::io::duplex(1 << 10);
+            let stream = Box::new(client);
+            let connection = Connection { stream, peer };
+            sender.connector.return_to_pool(&route, connection);
+
+            let sending = sender.send(outgoing.clone(), vec![peer], deadline, &cut_off);
+            sending.await.expect_err("too late");
+
+            let mut received = String::new();
+            server.read_to_string(&mut received).await.expect("closed");
+            assert_eq!(received, "");
+        }
+    }
 
     #[tokio::test]
     async fn status_is_kept_when_the_body_is_cut_off() {

@@ -2,19 +2,17 @@
 //! `subscription_tests` and a single request. Its result is stored in that row, and affects nothing
 //! else.
 
-use crate::attempt::config::LiveConfig;
+use crate::attempt::context::RequestContext;
 use crate::attempt::job::{EarlyExit, SkipReason};
 use crate::attempt::network::Network;
 use crate::attempt::request;
-use crate::attempt::script::{self, Scripts};
+use crate::attempt::script;
 use crate::attempt::subscription::PreparedSubscription;
 use crate::store::{self, TestRequest};
 use crate::work::result::AttemptResult;
 use bytes::Bytes;
 use hooks_core::db::{ListenState, Pool, StoreError};
 use hooks_core::event::{Event, ids};
-use hooks_core::secrets::sealed::Keyring;
-use hooks_core::sources::LiveSources;
 use hooks_outgoing::{Draft, SendReason};
 use hooks_verify::{Message, Renewer};
 use std::sync::Arc;
@@ -40,20 +38,9 @@ const WAIT_FOR_CHILD: Duration = Duration::from_secs(5);
 /// announces a new test.
 const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What all tests share.
-#[derive(Debug)]
-pub struct Tester {
-    pub network: Network,
-    pub scripts: Scripts,
-    pub pool: Pool,
-    pub config: LiveConfig,
-    pub keyring: Keyring,
-    pub sources: LiveSources,
-}
-
 /// Sends requested tests until shutdown. `new_tests` wakes it before its next poll.
 pub async fn run(
-    tester: Arc<Tester>,
+    context: Arc<RequestContext>,
     new_tests: Arc<Notify>,
     listen: ListenState,
     shutdown: CancellationToken,
@@ -63,10 +50,10 @@ pub async fn run(
         // Remove the tests that have ended.
         while open_tests.try_join_next().is_some() {}
 
-        match start(&tester.pool, CONCURRENCY - open_tests.len()).await {
+        match start(&context.pool, CONCURRENCY - open_tests.len()).await {
             Ok(tests) => {
                 for test in tests {
-                    open_tests.spawn(send(tester.clone(), test));
+                    open_tests.spawn(send(context.clone(), test));
                 }
             }
             Err(error) => log::debug!("cannot look for tests: {error}"),
@@ -85,8 +72,8 @@ async fn start(pool: &Pool, limit: usize) -> Result<Vec<TestRequest>, StoreError
     Ok(store::start_tests(&connection, limit).await?)
 }
 
-async fn send(tester: Arc<Tester>, test: TestRequest) {
-    if let Err(error) = try_send(&tester, &test).await {
+async fn send(context: Arc<RequestContext>, test: TestRequest) {
+    if let Err(error) = try_send(&context, &test).await {
         log::warn!(
             subscription = test.subscription.id.as_str();
             "cannot store the result of a test: {error}"
@@ -95,21 +82,14 @@ async fn send(tester: Arc<Tester>, test: TestRequest) {
 }
 
 /// Sends a test and stores its result, or postpones it.
-async fn try_send(tester: &Tester, test: &TestRequest) -> Result<(), StoreError> {
-    let Tester {
+async fn try_send(context: &RequestContext, test: &TestRequest) -> Result<(), StoreError> {
+    let RequestContext {
         network,
         scripts,
         pool,
-        config,
-        keyring,
-        sources,
-    } = tester;
-    let subscription = PreparedSubscription::new(
-        &test.subscription,
-        keyring,
-        &sources.current(),
-        config.current(),
-    );
+        ..
+    } = context;
+    let subscription = context.prepare(&test.subscription);
 
     if must_wait_for_secrets(test, &subscription) {
         let connection = pool.get().await?;

@@ -69,7 +69,7 @@ pub async fn create_ahead(
 ) -> Result<(), Error> {
     for row in connection.rows(query!(statements::DAYS_AHEAD)).await? {
         let day: Date = row.get("day");
-        match create(connection, day).await? {
+        match with_lock_retries(|_| try_create(connection, day)).await? {
             StepOutcome::Done(is_new) => {
                 if is_new {
                     report.partitions_created.push(day);
@@ -89,16 +89,6 @@ pub async fn create_ahead(
 }
 
 /// Creates the partition of a day. The result is false if it existed already.
-async fn create(connection: &Connection, day: Date) -> Result<StepOutcome<bool>, Error> {
-    let mut retries = LockRetries::default();
-    loop {
-        let result = try_create(connection, day).await;
-        if let Some(step) = retries.finish_or_back_off(result).await? {
-            return Ok(step);
-        }
-    }
-}
-
 async fn try_create(connection: &Connection, day: Date) -> Result<bool, tokio_postgres::Error> {
     let row = connection
         .row(query!(statements::CREATE_PARTITION { day }))
@@ -108,22 +98,21 @@ async fn try_create(connection: &Connection, day: Date) -> Result<bool, tokio_po
 
 /// Detaches a partition from the log, or finishes a detach that an earlier run began.
 pub async fn detach(connection: &Connection, partition: Partition) -> Result<StepOutcome, Error> {
-    let name = partition.name();
-    let mut pending = partition.pending;
-    let mut retries = LockRetries::default();
+    with_lock_retries(|is_retry| async move {
+        // The first of the two transactions may have been committed before the failure.
+        let pending = if is_retry {
+            is_pending(connection, &partition).await?
+        } else {
+            partition.pending
+        };
 
-    loop {
+        let name = partition.name();
         let mode = if pending { "finalize" } else { "concurrently" };
         let statement =
             format!("alter table hooks_relay.events detach partition hooks_relay.{name} {mode}");
-        let result = connection.batch_execute(&statement).await;
-        if let Some(step) = retries.finish_or_back_off(result).await? {
-            return Ok(step);
-        }
-
-        // The first of the two transactions may have been committed before the failure.
-        pending = is_pending(connection, &partition).await?;
-    }
+        connection.batch_execute(&statement).await
+    })
+    .await
 }
 
 async fn is_pending(
@@ -152,21 +141,18 @@ pub async fn drop_detached(
     connection: &Connection,
     partition: Partition,
 ) -> Result<DropOutcome, Error> {
-    let mut retries = LockRetries::default();
-    loop {
+    let step = with_lock_retries(|_| async move {
         let result = try_drop(connection, &partition).await;
         if result.is_err() {
             let _ = connection.batch_execute("rollback").await;
         }
+        result
+    });
 
-        match retries.finish_or_back_off(result).await? {
-            Some(StepOutcome::Done(DropOutcome::NeededAgain)) => {
-                return reattach(connection, &partition).await;
-            }
-            Some(StepOutcome::Done(outcome)) => return Ok(outcome),
-            Some(StepOutcome::Locked) => return Ok(DropOutcome::Locked),
-            None => {}
-        }
+    match step.await? {
+        StepOutcome::Done(DropOutcome::NeededAgain) => reattach(connection, &partition).await,
+        StepOutcome::Done(outcome) => Ok(outcome),
+        StepOutcome::Locked => Ok(DropOutcome::Locked),
     }
 }
 
@@ -202,44 +188,31 @@ async fn reattach(connection: &Connection, partition: &Partition) -> Result<Drop
         partition.day.next_day().unwrap_or(partition.day),
     );
 
-    let mut retries = LockRetries::default();
-    loop {
-        let result = connection.batch_execute(&statement).await;
-        match retries.finish_or_back_off(result).await? {
-            Some(StepOutcome::Done(())) => return Ok(DropOutcome::NeededAgain),
-            Some(StepOutcome::Locked) => return Ok(DropOutcome::Locked),
-            None => {}
-        }
+    match with_lock_retries(|_| connection.batch_execute(&statement)).await? {
+        StepOutcome::Done(()) => Ok(DropOutcome::NeededAgain),
+        StepOutcome::Locked => Ok(DropOutcome::Locked),
     }
 }
 
-/// Counts how often a step failed to get its lock.
-#[derive(Default)]
-struct LockRetries {
-    failures: u32,
-}
-
-impl LockRetries {
-    /// Returns the outcome of the step if it has succeeded, or has failed to get its lock too
-    /// often. Otherwise pauses and returns None, which tells the caller to try again.
-    async fn finish_or_back_off<T>(
-        &mut self,
-        result: Result<T, tokio_postgres::Error>,
-    ) -> Result<Option<StepOutcome<T>>, Error> {
-        match result {
-            Ok(value) => return Ok(Some(StepOutcome::Done(value))),
-            Err(error) if failure_kind(&error) != FailureKind::Contended => {
-                return Err(error.into());
-            }
-            Err(_) => self.failures += 1,
+/// Runs a step until it succeeds, or has failed to get its lock too often. The step's argument says
+/// whether an earlier try has failed.
+async fn with_lock_retries<T, F>(step: impl Fn(bool) -> F) -> Result<StepOutcome<T>, Error>
+where
+    F: Future<Output = Result<T, tokio_postgres::Error>>,
+{
+    let mut failures = 0;
+    loop {
+        match step(failures > 0).await {
+            Ok(value) => return Ok(StepOutcome::Done(value)),
+            Err(error) if failure_kind(&error) == FailureKind::Contended => failures += 1,
+            Err(error) => return Err(error.into()),
         }
-        if self.failures == MAX_TRIES {
-            return Ok(Some(StepOutcome::Locked));
+        if failures == MAX_TRIES {
+            return Ok(StepOutcome::Locked);
         }
 
-        let max_pause_ms = MAX_PAUSE_MS.min(BASE_PAUSE_MS << self.failures);
+        let max_pause_ms = MAX_PAUSE_MS.min(BASE_PAUSE_MS << failures);
         let pause = Duration::from_millis(rand::random_range(0..max_pause_ms));
         tokio::time::sleep(pause).await;
-        Ok(None)
     }
 }

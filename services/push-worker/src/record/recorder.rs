@@ -18,7 +18,7 @@ use crate::store::{self, AttemptRecord, ClaimedDelivery, Receipt};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::WorkList;
 use hooks_core::db::{Connection, FailureKind, ReconnectingConnection, StoreError, failure_kind};
-use hooks_core::event::delivery::{DeliveryId, FailureReason, SubscriptionId};
+use hooks_core::event::delivery::{FailureReason, SubscriptionId};
 use hooks_core::telemetry::admin::Readiness;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_push_api::Outcome;
@@ -271,61 +271,32 @@ impl Recorder {
     }
 
     async fn release(&mut self, claims: &[ClaimedDelivery]) {
-        let (ids, tokens) = ids_and_tokens(claims);
-        loop {
-            let connection = self.connection().await;
-            match store::release(&connection, &ids, &tokens).await {
-                Ok(count) => {
-                    self.metrics.released.inc_by(count as u64);
-                    return;
-                }
-                Err(error) => self.back_off("cannot return unsent claims", error).await,
-            }
-        }
+        let release = |db: Arc<Connection>| async move { store::release(&db, claims).await };
+        let count = self.retry("cannot return unsent claims", release).await;
+        self.metrics.released.inc_by(count as u64);
     }
 
     async fn cancel(&mut self, claims: &[ClaimedDelivery]) {
-        let (ids, tokens) = ids_and_tokens(claims);
-        loop {
-            let connection = self.connection().await;
-            match store::cancel(&connection, &ids, &tokens).await {
-                Ok(count) => {
-                    self.metrics.script_cancellations.inc_by(count as u64);
-                    return;
-                }
-                Err(error) => {
-                    self.back_off("cannot mark deliveries as cancelled", error)
-                        .await
-                }
-            }
-        }
+        let cancel = |db: Arc<Connection>| async move { store::cancel(&db, claims).await };
+        let count = self
+            .retry("cannot mark deliveries as cancelled", cancel)
+            .await;
+        self.metrics.script_cancellations.inc_by(count as u64);
     }
 
     async fn cancel_erased(&mut self, claims: &[ClaimedDelivery]) {
-        let (ids, tokens) = ids_and_tokens(claims);
-        loop {
-            let connection = self.connection().await;
-            match store::cancel_erased(&connection, &ids, &tokens).await {
-                Ok(()) => return,
-                Err(error) => {
-                    self.back_off("cannot cancel the deliveries of erased events", error)
-                        .await
-                }
-            }
-        }
+        let cancel = |db: Arc<Connection>| async move { store::cancel_erased(&db, claims).await };
+        self.retry("cannot cancel the deliveries of erased events", cancel)
+            .await;
     }
 
     async fn fail_expired(&mut self, claims: &[ClaimedDelivery]) {
-        let failed_ids = loop {
-            let connection = self.connection().await;
-            match store::fail_unsent(&connection, claims, FailureReason::Expired).await {
-                Ok(failed_ids) => break failed_ids,
-                Err(error) => {
-                    self.back_off("cannot mark expired deliveries as failed", error)
-                        .await
-                }
-            }
+        let fail = |db: Arc<Connection>| async move {
+            store::fail_unsent(&db, claims, FailureReason::Expired).await
         };
+        let failed_ids = self
+            .retry("cannot mark expired deliveries as failed", fail)
+            .await;
 
         for claim in claims.iter().filter(|claim| failed_ids.contains(&claim.id)) {
             let update = HealthUpdate::failed_without_request(claim, FailureReason::Expired);
@@ -385,6 +356,20 @@ impl Recorder {
             failed = receipt.has_failed;
             "recorded"
         );
+    }
+
+    /// Runs `write` until it succeeds. `context` describes a failure in the log.
+    async fn retry<T, F>(&mut self, context: &str, write: impl Fn(Arc<Connection>) -> F) -> T
+    where
+        F: Future<Output = Result<T, tokio_postgres::Error>>,
+    {
+        loop {
+            let connection = self.connection().await;
+            match write(connection).await {
+                Ok(value) => return value,
+                Err(error) => self.back_off(context, error).await,
+            }
+        }
     }
 
     /// Returns the recorder's connection. Waits for the database as long as necessary.
@@ -455,11 +440,4 @@ fn remove_texts(record: &mut AttemptRecord) {
     record.result.response.clear();
     record.result.error_key = None;
     record.url.clear();
-}
-
-fn ids_and_tokens(claims: &[ClaimedDelivery]) -> (Vec<DeliveryId>, Vec<Uuid>) {
-    claims
-        .iter()
-        .map(|claim| (claim.id.clone(), claim.token))
-        .unzip()
 }

@@ -13,11 +13,8 @@ use uuid::Uuid;
 
 /// Releases claims, so that their deliveries are due again. Returns how many claims were still
 /// valid.
-pub async fn release(
-    connection: &Connection,
-    delivery_ids: &[DeliveryId],
-    tokens: &[Uuid],
-) -> Result<usize, Error> {
+pub async fn release(connection: &Connection, claims: &[ClaimedDelivery]) -> Result<usize, Error> {
+    let (delivery_ids, tokens) = ids_and_tokens(claims);
     let query = query!(RELEASE {
         delivery_ids,
         tokens
@@ -27,11 +24,8 @@ pub async fn release(
 }
 
 /// Cancels deliveries at their script's request. Returns how many claims were still valid.
-pub async fn cancel(
-    connection: &Connection,
-    delivery_ids: &[DeliveryId],
-    tokens: &[Uuid],
-) -> Result<usize, Error> {
+pub async fn cancel(connection: &Connection, claims: &[ClaimedDelivery]) -> Result<usize, Error> {
+    let (delivery_ids, tokens) = ids_and_tokens(claims);
     let query = query!(CANCEL {
         delivery_ids,
         tokens
@@ -43,9 +37,9 @@ pub async fn cancel(
 /// Cancels deliveries whose events were erased.
 pub async fn cancel_erased(
     connection: &Connection,
-    delivery_ids: &[DeliveryId],
-    tokens: &[Uuid],
+    claims: &[ClaimedDelivery],
 ) -> Result<(), Error> {
+    let (delivery_ids, tokens) = ids_and_tokens(claims);
     let query = query!(CANCEL_ERASED {
         delivery_ids,
         tokens
@@ -82,8 +76,7 @@ pub async fn fail_unsent(
     failure: FailureReason,
 ) -> Result<Vec<DeliveryId>, Error> {
     let subscriptions: Vec<_> = claims.iter().map(|claim| &claim.subscription).collect();
-    let delivery_ids: Vec<_> = claims.iter().map(|claim| &claim.id).collect();
-    let tokens: Vec<_> = claims.iter().map(|claim| claim.token).collect();
+    let (delivery_ids, tokens) = ids_and_tokens(claims);
     let failures = vec![failure; claims.len()];
 
     let query = query!(FAIL_UNSENT {
@@ -94,4 +87,8 @@ pub async fn fail_unsent(
     let update = connection.rows(query);
     let rows = under_cursor_locks(connection, &subscriptions, update).await?;
     Ok(rows.iter().map(|row| row.get("id")).collect())
+}
+
+fn ids_and_tokens(claims: &[ClaimedDelivery]) -> (Vec<&DeliveryId>, Vec<Uuid>) {
+    claims.iter().map(|claim| (&claim.id, claim.token)).unzip()
 }

@@ -5,6 +5,7 @@ use crate::support::credentials::{
     unsent_reason,
 };
 use crate::support::rig::{LONG_WAIT, Rig, settings_context};
+use hooks_http1::destination::Policy;
 use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::Outcome;
 use hooks_testkit::gate::Gate;
@@ -212,7 +213,7 @@ async fn token_url_is_checked_before_every_token_request() {
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(1).await;
     let mut config = rig.config("");
-    config.push.delivery.allow_destinations = vec!["127.0.0.1/32".to_owned()];
+    config.push.delivery.policy = Policy::parse("127.0.0.1/32").expect("a policy");
 
     let _worker = rig.start(config, |dependencies| dependencies).await;
 

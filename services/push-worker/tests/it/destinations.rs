@@ -91,21 +91,14 @@ async fn internal_addresses_are_blocked_in_every_notation() {
 
     // The subscriptions are created while everything is allowed. This tests the check before each
     // request.
-    let open = [
-        "loopback",
-        "private",
-        "0.0.0.0/0",
-        "::/0",
-        "169.254.169.254/32",
-    ]
-    .map(str::to_owned);
+    let open = "loopback, private, 0.0.0.0/0, ::/0, 169.254.169.254/32";
     let names = Arc::new(
         FixedResolver::default()
             .response("inner.test", &["192.168.0.7"])
             .response("flips.test", &["8.8.8.8", "10.1.1.1"]),
     );
     let settings_context = SettingsContext {
-        policy: Policy::parse(&open).expect("a policy"),
+        policy: Policy::parse(open).expect("a policy"),
         resolver: names.clone(),
         ..settings_context()
     };
@@ -126,7 +119,7 @@ async fn internal_addresses_are_blocked_in_every_notation() {
 
     let sender = Arc::new(CountingSender(AtomicUsize::new(0)));
     let mut config = rig.config(LONG_WAIT);
-    config.push.delivery.allow_destinations.clear();
+    config.push.delivery.policy = Policy::default();
     let counting = sender.clone();
     let dependencies = |dependencies: Dependencies| Dependencies {
         wrap_sender: Arc::new(move |_| counting.clone()),

@@ -181,8 +181,7 @@ async fn superseded_worker_cannot_cancel() {
     let second = claim_up_to(&connection, 1).await.remove(0);
 
     for (claim, count, state) in [(&first, 0, "processing"), (&second, 1, "cancelled")] {
-        let cancelled =
-            store::cancel(&connection, std::slice::from_ref(&claim.id), &[claim.token]).await;
+        let cancelled = store::cancel(&connection, std::slice::from_ref(claim)).await;
         assert_eq!(cancelled.expect("a count"), count);
         assert_eq!(rig.delivery(&claim.id).await.state.as_str(), state);
     }

@@ -189,7 +189,7 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
              select age::text, 1, now() - age
                  from unnest(array['9 days', '7 days']::interval[]) age;
              insert into samples (series, subject, at, value)
-             select 'sequence', 'a', now() - age, 1
+             select 'event_count', 'a', now() - age, 1
                  from unnest(array['9 days', '7 days']::interval[]) age;
              insert into audit (at, actor, action, subject)
              select now() - age, 'a', 'b', 'c'

@@ -3,6 +3,7 @@
 use crate::support::probes::{methods, probe, set};
 use crate::support::rig::{LEASE, LONG_WAIT, Rig, SOURCE, claim_up_to, record, retryable};
 use crate::support::window::wait_for;
+use hooks_http1::destination::Policy;
 use hooks_push_worker::store::{self, Probe};
 use hooks_testkit::receiver::{Receiver, Script};
 use std::time::Duration;
@@ -152,7 +153,7 @@ async fn probes_follow_the_status_retry_after_and_the_destination_policy() {
     worker.stop().await;
 
     let mut config = rig.config(LONG_WAIT);
-    config.push.delivery.allow_destinations.clear();
+    config.push.delivery.policy = Policy::default();
     let worker = rig.start(config, |dependencies| dependencies).await;
     probe(&rig).await;
     wait_for(&rig, "probe_failed").await;

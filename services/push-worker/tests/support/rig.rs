@@ -75,7 +75,7 @@ impl Resolver for NoNames {
 }
 
 pub fn settings_context() -> SettingsContext {
-    let policy = Policy::parse(&["loopback".to_owned()]).expect("a policy");
+    let policy = Policy::parse("loopback").expect("a policy");
     SettingsContext {
         actor: tester(),
         keyring: keyring(),
@@ -548,13 +548,8 @@ pub fn only_claim(batch: ClaimedBatch) -> ClaimedDelivery {
 }
 
 pub async fn release(connection: &Connection, claims: &[ClaimedDelivery]) {
-    let (ids, tokens): (Vec<_>, Vec<_>) = claims.iter().map(|c| (c.id.clone(), c.token)).unzip();
-    assert_eq!(
-        store::release(connection, &ids, &tokens)
-            .await
-            .expect("release"),
-        claims.len()
-    );
+    let released = store::release(connection, claims).await.expect("release");
+    assert_eq!(released, claims.len());
 }
 
 pub fn result(claim: &ClaimedDelivery, outcome: Outcome, verdict: Verdict) -> AttemptRecord {

@@ -71,38 +71,6 @@ pub struct StreamEvent<'a> {
     pub credential_headers: Cow<'a, [String]>,
 }
 
-impl StreamEvent<'_> {
-    /// Copies what the event borrows.
-    pub fn into_owned(self) -> StreamEvent<'static> {
-        fn owned<T: ToOwned + ?Sized>(value: Cow<'_, T>) -> Cow<'static, T> {
-            Cow::Owned(value.into_owned())
-        }
-
-        StreamEvent {
-            provider_id: owned(self.provider_id),
-            provider_timestamp: self.provider_timestamp,
-            received_at: self.received_at,
-            headers: JoinedHeaders(owned(self.headers.0)),
-            body: match self.body {
-                Body::Inline(bytes) => Body::Inline(owned(bytes)),
-                Body::Reference => Body::Reference,
-            },
-            body_sha256: self.body_sha256,
-            body_ref: self.body_ref,
-            body_bytes: self.body_bytes,
-            event_id: owned(self.event_id),
-            sequence: self.sequence,
-            method: owned(self.method),
-            path: owned(self.path),
-            header_list: HeaderList(owned(self.header_list.0)),
-            event_type: self.event_type.map(owned),
-            replay: self.replay,
-            scheme_headers: owned(self.scheme_headers),
-            credential_headers: owned(self.credential_headers),
-        }
-    }
-}
-
 /// The body of a [`StreamEvent`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body<'a> {
@@ -137,10 +105,10 @@ impl<'de> Deserialize<'de> for Body<'_> {
 
 /// An event with its deliveries and its duplicates.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-pub struct EventDetail {
+pub struct EventDetail<'a> {
     /// The event, in the same form as in a stream.
     #[serde(flatten)]
-    pub event: StreamEvent<'static>,
+    pub event: StreamEvent<'a>,
     /// One entry for each subscription that delivers or delivered the event.
     pub deliveries: Vec<EventDelivery>,
     /// The duplicates that have arrived.

@@ -45,6 +45,5 @@ pub async fn day_containing(
     sequence: i64,
 ) -> Result<Option<Day>, Error> {
     let query = query!(DAY_CONTAINING { source, sequence });
-    let row = connection.row(query).await?;
-    row.map(|row| row.try_get("day")).transpose()
+    connection.find_value(query).await
 }

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
-use tokio_util::sync::CancellationToken;
 
 /// A connection that lasted longer than this resets the reconnect delay.
 const STABLE_AFTER: Duration = Duration::from_secs(3);
@@ -40,14 +39,7 @@ enum WakeUp {
 }
 
 impl HeadWatcher {
-    pub async fn run(mut self, shutdown: CancellationToken) {
-        tokio::select! {
-            () = self.watch() => {}
-            () = shutdown.cancelled() => {}
-        }
-    }
-
-    async fn watch(&mut self) {
+    pub async fn run(mut self) {
         let mut pause = ReconnectBackoff::default();
         loop {
             let connection = self.hub.pinned.open(&mut pause).await;

@@ -153,13 +153,10 @@ impl Hub {
             last_number: None,
         };
         let erasures = Arc::clone(self).watch_erasures();
-        let shutdown = self.shutdown.clone();
 
-        essential.spawn("heads", heads.run(self.shutdown.clone()));
-        essential.spawn("replays", replays.run(self.shutdown.clone()));
-        essential.spawn("erasures", async move {
-            shutdown.run_until_cancelled(erasures).await;
-        });
+        essential.spawn_until("heads", &self.shutdown, heads.run());
+        essential.spawn_until("replays", &self.shutdown, replays.run());
+        essential.spawn_until("erasures", &self.shutdown, erasures);
     }
 
     /// Switches to the newest snapshot of the sources, and returns the feeds of removed sources.
@@ -398,9 +395,11 @@ async fn read_page_with_retries(
     let mut pause = ReconnectBackoff::default();
     loop {
         let result = {
-            let _waiting = GaugeGuard::in_gauge(&metrics.backfill_waiting);
+            let waiting = GaugeGuard::in_gauge(&metrics.backfill_waiting);
             // The semaphore is never closed.
             let _permit = permits.acquire().await;
+            drop(waiting);
+
             let request = request.clone();
             database
                 .read(async move |connection| reader::page(&connection, &request).await)

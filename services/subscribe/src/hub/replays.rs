@@ -5,7 +5,6 @@ use super::reader;
 use crate::store::{self, ReplayRow};
 use hooks_core::db::{Connection, ListenState};
 use std::sync::Arc;
-use tokio_util::sync::CancellationToken;
 
 /// The task that reads replay requests, and adds their events to the feeds.
 pub(super) struct ReplayWatcher {
@@ -17,14 +16,7 @@ pub(super) struct ReplayWatcher {
 }
 
 impl ReplayWatcher {
-    pub async fn run(mut self, shutdown: CancellationToken) {
-        tokio::select! {
-            () = self.watch() => {}
-            () = shutdown.cancelled() => {}
-        }
-    }
-
-    async fn watch(&mut self) {
+    pub async fn run(mut self) {
         loop {
             let connection = self.hub.pinned.connection().await;
             while self.process_new(&connection).await == Some(true) {}

@@ -12,7 +12,6 @@ mod pager;
 mod queue;
 
 use crate::backfill::FreshnessWindow;
-use crate::frame::StreamUpdate;
 use crate::hub::{Feed, Hub, Lookup, MessageMemory, NumberedReplay, PreparedEvent};
 use crate::registry::{OpenStream, Registry};
 use crate::store::SourceHead;
@@ -20,7 +19,7 @@ use bytes::Bytes;
 use filter::{Audience, ListenerFilter};
 use futures_util::Stream;
 use hooks_filter::Filter;
-use hooks_subscribe_api::MissedEvents;
+use hooks_subscribe_api::{MissedEvents, NoticeReason};
 use pager::Pager;
 use queue::SendQueue;
 use std::convert::Infallible;
@@ -132,7 +131,7 @@ impl Listener {
             stream,
         };
 
-        listener.queue_update(StreamUpdate::Start);
+        listener.queue_update(NoticeReason::Start, None);
         if options.cursor >= options.head.sequence {
             listener.go_live();
             listener.report_if_ahead(options.head.sequence);
@@ -245,7 +244,7 @@ impl Listener {
         self.phase = Phase::Live;
         self.feed.metrics.initial_backfills.inc();
         if self.skipped.count > 0 {
-            self.queue_update(StreamUpdate::Skipped(self.skipped));
+            self.queue_update(NoticeReason::Skipped, Some(self.skipped));
         }
     }
 
@@ -307,7 +306,7 @@ impl Listener {
         loop {
             if let Some(expired) = self.pager.finish_read().await {
                 self.queue
-                    .push_update(StreamUpdate::Expired(expired), expired.last);
+                    .push_update(NoticeReason::Expired, Some(expired), expired.last);
             }
 
             if !self.hub.may_send() {
@@ -372,7 +371,7 @@ impl Listener {
     fn report_if_ahead(&mut self, head: i64) {
         let head = head.max(self.feed.head().sequence);
         if self.cursor > head {
-            self.queue_update(StreamUpdate::AheadOfLog);
+            self.queue_update(NoticeReason::AheadOfLog, None);
             log::warn!(source:% = self.feed.source, cursor = self.cursor, head;
                 "a cursor is beyond the newest event");
         }
@@ -470,12 +469,12 @@ impl Listener {
 
     fn queue_due_notice(&mut self) {
         if let Some(left_out) = self.filter.take_due_notice() {
-            self.queue_update(StreamUpdate::Filtered(left_out));
+            self.queue_update(NoticeReason::Filtered, Some(left_out));
         }
     }
 
-    fn queue_update(&mut self, update: StreamUpdate) {
-        self.queue.push_update(update, self.cursor);
+    fn queue_update(&mut self, reason: NoticeReason, missed: Option<MissedEvents>) {
+        self.queue.push_update(reason, missed, self.cursor);
     }
 
     fn set_cursor(&mut self, cursor: i64) {

@@ -1,7 +1,8 @@
 //! The chunks that a listener is about to send, and the time of its next keepalive.
 
-use crate::frame::{KEEPALIVE, StreamUpdate};
+use crate::frame::{self, KEEPALIVE};
 use bytes::Bytes;
+use hooks_subscribe_api::{MissedEvents, Notice, NoticeReason};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,12 +52,12 @@ impl SendQueue {
     }
 
     /// Queues an update as a comment, and also as a notice if the client has requested notices.
-    pub fn push_update(&mut self, update: StreamUpdate, cursor: i64) {
-        self.chunks.extend(update.comment());
+    pub fn push_update(&mut self, reason: NoticeReason, missed: Option<MissedEvents>, cursor: i64) {
+        self.chunks.extend(frame::update_comment(reason, missed));
 
         if self.has_notices {
-            let notice = update.notice(cursor, self.notice_source.as_deref());
-            self.chunks.push_back(notice);
+            let notice = Notice::new(reason, missed, self.notice_source.as_deref());
+            self.chunks.push_back(frame::notice(&notice, cursor));
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::auth;
 use super::input::{EventPath, FilterHeader, Query, RequestContext, SourcePath};
-use super::output::{Download, JsonLines, LargeJson, OCTET_STREAM};
+use super::output::{Described, Download, JsonLines, OCTET_STREAM};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
 use crate::search::{self, ContentConditions, EventScan, ScanPage};
@@ -27,7 +27,6 @@ use hooks_subscribe_api::{
 use hooks_verify::Locations;
 use serde::Serialize;
 use std::convert::Infallible;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 /// Lists one page of events, without their headers and bodies.
@@ -36,7 +35,7 @@ pub(super) async fn list(
     path: Path<SourcePath>,
     Query(query): Query<ListQuery>,
     filter: FilterHeader,
-) -> Result<LargeJson<SearchPage<EventSummary>>, RequestError> {
+) -> Result<Described<Json<SearchPage<EventSummary>>>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let query = query?;
@@ -60,7 +59,7 @@ pub(super) async fn list(
         .map(|listed| summary(listed, &locations))
         .collect();
     let page = Page { items, next };
-    large_json(&context, &token, &SearchPage { page, hints })
+    large_json(&context, &token, &SearchPage { page, hints }).map(Described::new)
 }
 
 /// Exports one page of events. Each page is a complete export of its own, and has a
@@ -70,7 +69,7 @@ pub(super) async fn export(
     path: Path<SourcePath>,
     Query(query): Query<ListQuery>,
     filter: FilterHeader,
-) -> Result<JsonLines, RequestError> {
+) -> Result<Described<JsonLines>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let mut query = query?;
     query.order.get_or_insert(Order::OldestFirst);
@@ -94,7 +93,7 @@ pub(super) async fn export(
         let next = next_link(&path.source, "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
     }
-    Ok(JsonLines(response.body(download(length, chunks))))
+    Ok(Described::new(response.body(download(length, chunks))))
 }
 
 /// Reads a page of an export as soon as there is memory for it. It holds no database connection
@@ -172,11 +171,11 @@ async fn reserve_memory(
 }
 
 /// Responds with JSON, which counts against the client's memory for downloads until it is sent.
-fn large_json<T: Serialize>(
+fn large_json(
     context: &RequestContext,
     token: &Token,
-    value: &T,
-) -> Result<LargeJson<T>, RequestError> {
+    value: &impl Serialize,
+) -> Result<HttpResponse, RequestError> {
     // No member of an event can fail to serialise.
     let json = serde_json::to_vec(value).unwrap_or_default();
     let memory = &context.service.download_memory;
@@ -187,7 +186,7 @@ fn large_json<T: Serialize>(
     let response = HttpResponse::Ok()
         .content_type("application/json")
         .body(download(json.len(), body_memory::chunks(json)));
-    Ok(LargeJson(response, PhantomData))
+    Ok(response)
 }
 
 fn summary(listed: ListedEvent, locations: &Locations) -> EventSummary {
@@ -229,7 +228,7 @@ pub(super) async fn count(
 pub(super) async fn show(
     context: RequestContext,
     path: Path<EventPath>,
-) -> Result<LargeJson<EventDetail>, RequestError> {
+) -> Result<Described<Json<EventDetail<'static>>>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let sequence = path.sequence()?;
@@ -252,7 +251,7 @@ pub(super) async fn show(
         deliveries: detail.deliveries,
         duplicates: detail.duplicates,
     };
-    large_json(&context, &token, &detail)
+    large_json(&context, &token, &detail).map(Described::new)
 }
 
 /// What the database has about one event.
@@ -286,7 +285,7 @@ async fn read_detail(
 pub(super) async fn body(
     context: RequestContext,
     path: Path<EventPath>,
-) -> Result<Download, RequestError> {
+) -> Result<Described<Download>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let sequence = path.sequence()?;
@@ -300,7 +299,7 @@ pub(super) async fn body(
         .content_type(OCTET_STREAM)
         .insert_header((header::CONTENT_DISPOSITION, disposition))
         .body(download(body.len(), body_memory::chunks(body)));
-    Ok(Download(response))
+    Ok(Described::new(response))
 }
 
 /// Loads a body as soon as there is memory for it. None if the event is missing or erased.
@@ -342,14 +341,14 @@ async fn not_found_reason(
     let sequence = path.sequence()?;
 
     let database = &context.service.database;
-    let erased = database
-        .run(async move |connection| store::erased_among(&connection, &source, &[sequence]).await)
+    let is_erased = database
+        .run(async move |connection| store::is_erased(&connection, &source, sequence).await)
         .await?;
 
-    if erased.is_empty() {
-        Ok(RequestError::UnknownEvent)
-    } else {
+    if is_erased {
         Ok(RequestError::ErasedEvent)
+    } else {
+        Ok(RequestError::UnknownEvent)
     }
 }
 

@@ -20,7 +20,7 @@ use crate::hub::Hub;
 use crate::registry::Registry;
 use crate::store::Database;
 use crate::watchers::TokenUse;
-use actix_web::{Handler, HttpResponse, web};
+use actix_web::{Handler, HttpResponse, Responder, web};
 use hooks_core::Clock;
 use hooks_core::event::body_memory::DownloadMemory;
 use hooks_subscribe_api::config::SubscribeSettings;
@@ -112,7 +112,7 @@ impl Route {
     where
         H: Handler<I, Output = Result<O, RequestError>>,
         I: Input + 'static,
-        O: Output + 'static,
+        O: Output + Responder + 'static,
     {
         let mut schemas = Schemas::new();
         let success = O::describe(ResponseBuilder::new().description("Success"), &mut schemas);

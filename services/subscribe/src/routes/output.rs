@@ -1,4 +1,4 @@
-//! What handlers return. Each type builds a response and describes it in the OpenAPI document.
+//! What handlers return. Each type describes a response in the OpenAPI document.
 
 use actix_web::body::BoxBody;
 use actix_web::{Either, HttpRequest, HttpResponse, Responder, web};
@@ -16,7 +16,7 @@ pub const OCTET_STREAM: &str = "application/octet-stream";
 pub type Schemas = Vec<(String, RefOr<Schema>)>;
 
 /// A successful response.
-pub trait Output: Responder {
+pub trait Output {
     /// Adds the content to `response`, and puts the schemas that it needs into `schemas`.
     fn describe(response: ResponseBuilder, schemas: &mut Schemas) -> ResponseBuilder;
 }
@@ -37,11 +37,16 @@ impl<T: Serialize + ToSchema> Output for web::Json<T> {
     }
 }
 
-/// A JSON response that can be large, and so counts against the client's memory for downloads. `T`
-/// is only used to describe it in the OpenAPI document.
-pub struct LargeJson<T>(pub HttpResponse, pub PhantomData<T>);
+/// A response that its handler has built. `T` only describes it in the OpenAPI document.
+pub struct Described<T>(pub HttpResponse, PhantomData<T>);
 
-impl<T> Responder for LargeJson<T> {
+impl<T> Described<T> {
+    pub fn new(response: HttpResponse) -> Self {
+        Self(response, PhantomData)
+    }
+}
+
+impl<T> Responder for Described<T> {
     type Body = BoxBody;
 
     fn respond_to(self, _: &HttpRequest) -> HttpResponse {
@@ -49,9 +54,9 @@ impl<T> Responder for LargeJson<T> {
     }
 }
 
-impl<T: Serialize + ToSchema> Output for LargeJson<T> {
+impl<T: Output> Output for Described<T> {
     fn describe(response: ResponseBuilder, schemas: &mut Schemas) -> ResponseBuilder {
-        web::Json::<T>::describe(response, schemas)
+        T::describe(response, schemas)
     }
 }
 
@@ -62,15 +67,7 @@ impl<L: Output, R: Output> Output for Either<L, R> {
 }
 
 /// Server-sent events whose `data` is a [`StreamEvent`] or a [`Notice`].
-pub struct EventStream(pub HttpResponse);
-
-impl Responder for EventStream {
-    type Body = BoxBody;
-
-    fn respond_to(self, _: &HttpRequest) -> HttpResponse {
-        self.0
-    }
-}
+pub enum EventStream {}
 
 impl Output for EventStream {
     fn describe(response: ResponseBuilder, schemas: &mut Schemas) -> ResponseBuilder {
@@ -81,15 +78,7 @@ impl Output for EventStream {
 }
 
 /// One page of an export.
-pub struct JsonLines(pub HttpResponse);
-
-impl Responder for JsonLines {
-    type Body = BoxBody;
-
-    fn respond_to(self, _: &HttpRequest) -> HttpResponse {
-        self.0
-    }
-}
+pub enum JsonLines {}
 
 impl Output for JsonLines {
     fn describe(response: ResponseBuilder, _: &mut Schemas) -> ResponseBuilder {
@@ -101,15 +90,7 @@ impl Output for JsonLines {
 }
 
 /// A file of any content.
-pub struct Download(pub HttpResponse);
-
-impl Responder for Download {
-    type Body = BoxBody;
-
-    fn respond_to(self, _: &HttpRequest) -> HttpResponse {
-        self.0
-    }
-}
+pub enum Download {}
 
 impl Output for Download {
     fn describe(response: ResponseBuilder, _: &mut Schemas) -> ResponseBuilder {

@@ -2,7 +2,7 @@
 //! several sources.
 
 use super::input::{FilterHeader, LastEventId, Query, RequestContext, SourcePath};
-use super::output::EventStream;
+use super::output::{Described, EventStream};
 use super::{AppState, auth, reports};
 use crate::backfill::FreshnessWindow;
 use crate::cursor::{StartPosition, excerpt};
@@ -48,7 +48,7 @@ pub(super) async fn subscribe(
     Query(query): Query<StreamQuery>,
     last_event_id: LastEventId,
     filter: FilterHeader,
-) -> Result<EventStream, RequestError> {
+) -> Result<Described<EventStream>, RequestError> {
     let request = StreamRequest {
         sources: vec![path.into_inner().source],
         is_merged: false,
@@ -65,7 +65,7 @@ pub(super) async fn subscribe_several(
     Query(query): Query<MultiStreamQuery>,
     last_event_id: LastEventId,
     filter: FilterHeader,
-) -> Result<Either<EventStream, Json<SourceList>>, RequestError> {
+) -> Result<Either<Described<EventStream>, Json<SourceList>>, RequestError> {
     let query = match query {
         Ok(query) if !query.sources.is_empty() && !query.removed => query,
         other => {
@@ -147,7 +147,7 @@ impl StreamRequest {
 async fn respond(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<EventStream, RequestError> {
+) -> Result<Described<EventStream>, RequestError> {
     let service = &context.service;
     let deadline = Instant::now() + service.waiting_streams.max_wait;
 
@@ -191,7 +191,7 @@ async fn respond(
 async fn open_later(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<EventStream, RequestError> {
+) -> Result<Described<EventStream>, RequestError> {
     let service = &context.service;
     let mut pause = ReconnectBackoff::default();
     loop {
@@ -209,7 +209,7 @@ async fn open_later(
 async fn open(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<EventStream, RequestError> {
+) -> Result<Described<EventStream>, RequestError> {
     if request.is_merged {
         // Only clients with a token learn which sources exist.
         auth::valid_token(context, RequestKind::Stream).await?;
@@ -285,14 +285,14 @@ async fn find_feed(
 fn response(
     service: &AppState,
     stream: impl Stream<Item = Result<Bytes, Infallible>> + 'static,
-) -> EventStream {
+) -> Described<EventStream> {
     let response = HttpResponse::Ok()
         .insert_header((header::CONTENT_TYPE, EVENT_STREAM))
         .insert_header((header::CACHE_CONTROL, "no-cache, no-transform"))
         .insert_header((ACCEL_BUFFERING, "no"))
         .insert_header((KEEPALIVE, format_seconds(service.settings.keepalive)))
         .streaming(stream);
-    EventStream(response)
+    Described::new(response)
 }
 
 /// Sends `comment` and cuts the connection.

@@ -8,27 +8,17 @@ use hooks_subscribe_api::{ListQuery, Order};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
+// Both orders of a statement come from one file, so they take the same parameters.
 hooks_core::statements! {
-    /// The days on which a source may have events between two sequences, newest first.
-    DAYS_NEWEST =
-        "select day, first_sequence, last_sequence
-         from hooks_relay.event_days
-         where source = $source
-             and (last_sequence is null or last_sequence > $after) and first_sequence < $before
-             and day >= $first_day and day <= $last_day
-         order by first_sequence desc limit $max_rows::bigint";
+    DAYS_NEWEST = concat!(
+        include_str!("list_days.sql"), "order by first_sequence desc limit $max_rows::bigint");
+    DAYS_OLDEST = concat!(
+        include_str!("list_days.sql"), "order by first_sequence limit $max_rows::bigint");
 
-    /// Like [`DAYS_NEWEST`], but oldest first.
-    DAYS_OLDEST =
-        "select day, first_sequence, last_sequence
-         from hooks_relay.event_days
-         where source = $source
-             and (last_sequence is null or last_sequence > $after) and first_sequence < $before
-             and day >= $first_day and day <= $last_day
-         order by first_sequence limit $max_rows::bigint";
-
-    LIST_NEWEST = include_str!("list_newest.sql");
-    LIST_OLDEST = include_str!("list_oldest.sql");
+    LIST_NEWEST = concat!(
+        include_str!("list.sql"), "order by sequence desc limit $max_rows::bigint");
+    LIST_OLDEST = concat!(
+        include_str!("list.sql"), "order by sequence limit $max_rows::bigint");
 }
 
 /// How many days one request searches. The `next` link continues after them.
@@ -127,30 +117,18 @@ async fn days(
     let before = query.before.unwrap_or(i64::MAX);
     let max_rows = MAX_DAYS as i64 + 1;
 
-    match query.order() {
-        Order::NewestFirst => {
-            let query = query!(DAYS_NEWEST {
-                source,
-                after,
-                before,
-                first_day,
-                last_day,
-                max_rows
-            });
-            connection.list(query).await
-        }
-        Order::OldestFirst => {
-            let query = query!(DAYS_OLDEST {
-                source,
-                after,
-                before,
-                first_day,
-                last_day,
-                max_rows
-            });
-            connection.list(query).await
-        }
+    let mut statement = query!(DAYS_NEWEST {
+        source,
+        after,
+        before,
+        first_day,
+        last_day,
+        max_rows
+    });
+    if query.order() == Order::OldestFirst {
+        statement.sql = DAYS_OLDEST;
     }
+    connection.list(statement).await
 }
 
 /// Lists the events of one day that match the query.
@@ -176,36 +154,21 @@ async fn list_day(
     // `event_id` has no index, so compare it only if the value looks like an event id.
     let event_id = query.provider_id.as_deref().filter(|id| is_event_id(id));
 
-    match query.order() {
-        Order::NewestFirst => {
-            let query = query!(LIST_NEWEST {
-                source,
-                after,
-                before,
-                from,
-                until,
-                max_rows,
-                provider_id: query.provider_id,
-                event_type: query.event_type,
-                event_id
-            });
-            connection.list(query).await
-        }
-        Order::OldestFirst => {
-            let query = query!(LIST_OLDEST {
-                source,
-                after,
-                before,
-                from,
-                until,
-                max_rows,
-                provider_id: query.provider_id,
-                event_type: query.event_type,
-                event_id
-            });
-            connection.list(query).await
-        }
+    let mut statement = query!(LIST_NEWEST {
+        source,
+        after,
+        before,
+        from,
+        until,
+        max_rows,
+        provider_id: query.provider_id,
+        event_type: query.event_type,
+        event_id
+    });
+    if query.order() == Order::OldestFirst {
+        statement.sql = LIST_OLDEST;
     }
+    connection.list(statement).await
 }
 
 fn is_event_id(id: &str) -> bool {

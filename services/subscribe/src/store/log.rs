@@ -18,7 +18,7 @@ hooks_core::statements! {
     /// whether this server is a standby, because a long-lived connection to a demoted primary would
     /// otherwise keep working unnoticed. Reads at most two rows per source, and locks none.
     HEADS =
-        "select source, last_sequence, last_received_at, pg_is_in_recovery() as standby,
+        "select source, last_sequence, last_received_at, pg_is_in_recovery() as is_standby,
             (select hooks_relay.log_version()) as log_version,
             coalesce(
                 (select cardinality(credentials) from hooks_relay.sources where name = head.source),
@@ -57,9 +57,9 @@ hooks_core::statements! {
              and received_at >= $day_start and received_at < $day_end
              and erased_at is null";
 
-    ERASED_AMONG =
-        "select sequence from hooks_relay.erased_events
-         where source = $source and sequence = any($sequences)";
+    IS_ERASED =
+        "select exists (select from hooks_relay.erased_events
+                        where source = $source and sequence = $sequence)";
 
     PAGE = include_str!("page.sql");
     NEWEST = include_str!("newest.sql");
@@ -80,9 +80,11 @@ hooks_core::statements! {
 }
 
 /// The newest sequence of a source and its arrival time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, FromRow)]
 pub struct SourceHead {
+    #[from_row(rename = "last_sequence")]
     pub sequence: i64,
+    #[from_row(rename = "last_received_at")]
     pub received_at: OffsetDateTime,
     /// A number that changes when the log may have lost events, or 0 if it is not known.
     pub log_version: i64,
@@ -111,9 +113,10 @@ impl SourceHead {
 }
 
 /// The head of a source, as one server has reported it.
-#[derive(Debug)]
+#[derive(Debug, FromRow)]
 pub struct HeadRow {
     pub source: String,
+    #[from_row(flatten)]
     pub head: SourceHead,
     /// Whether that server is a standby, whose heads may be behind.
     pub is_standby: bool,
@@ -121,22 +124,7 @@ pub struct HeadRow {
 
 /// Reads the heads of these sources. A source without a row in `source_heads` is left out.
 pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<HeadRow>, Error> {
-    let rows = connection.rows(query!(HEADS { sources })).await?;
-    rows.iter().map(head_row).collect()
-}
-
-fn head_row(row: &Row) -> Result<HeadRow, Error> {
-    let head = SourceHead {
-        sequence: row.try_get("last_sequence")?,
-        received_at: row.try_get("last_received_at")?,
-        log_version: row.try_get("log_version")?,
-        credential_locations: row.try_get("credential_locations")?,
-    };
-    Ok(HeadRow {
-        source: row.try_get("source")?,
-        head,
-        is_standby: row.try_get("standby")?,
-    })
+    connection.list(query!(HEADS { sources })).await
 }
 
 /// Counts the events that a source has had between two sequences, including deleted events. Returns
@@ -177,10 +165,7 @@ pub async fn count_after(connection: &Connection, source: &str, after: i64) -> R
         source,
         after: before_first
     });
-    match connection.row(query).await? {
-        Some(row) => row.try_get("count"),
-        None => Ok(0),
-    }
+    connection.value(query).await
 }
 
 /// Finds the first stored event after a sequence. It may search several days, because the bounds of
@@ -199,8 +184,8 @@ async fn first_after(
             day_start,
             day_end
         });
-        if let Some(row) = connection.row(query).await? {
-            return row.try_get("sequence").map(Some);
+        if let Some(first) = connection.find_value(query).await? {
+            return Ok(Some(first));
         }
 
         let Some(last) = span.last_sequence else {
@@ -245,19 +230,14 @@ pub async fn gone_among(
     Ok(events)
 }
 
-/// Returns which of these sequences belong to erased events.
-pub async fn erased_among(
+/// Whether the event with this sequence was erased.
+pub async fn is_erased(
     connection: &Connection,
     source: &str,
-    sequences: &[i64],
-) -> Result<Vec<i64>, Error> {
-    if sequences.is_empty() {
-        return Ok(Vec::new());
-    }
-
-    let query = query!(ERASED_AMONG { source, sequences });
-    let rows = connection.rows(query).await?;
-    rows.iter().map(|row| row.try_get("sequence")).collect()
+    sequence: i64,
+) -> Result<bool, Error> {
+    let query = query!(IS_ERASED { source, sequence });
+    connection.value(query).await
 }
 
 /// Reads the locations, such as headers, in which a source's requests have or had credentials.
@@ -273,8 +253,7 @@ pub async fn locations(connection: &Connection, source: &str) -> Result<Location
 
 /// The sources that have had events, whether or not they are still configured.
 pub async fn used_sources(connection: &Connection) -> Result<Vec<String>, Error> {
-    let rows = connection.rows(query!(USED_SOURCES)).await?;
-    rows.iter().map(|row| row.try_get("source")).collect()
+    connection.column(query!(USED_SOURCES)).await
 }
 
 /// Which events of one day to read.

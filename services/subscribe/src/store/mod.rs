@@ -14,8 +14,8 @@ pub use hooks_subscribe_api::event_days::{day_after, day_containing};
 pub use list::{ListPage, ListedEvent, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
-    DayQuery, EventKey, PageRow, SourceHead, StoredEvent, body, count_after, count_between,
-    erased_among, event, gone_among, heads, locations, newest, page, used_sources,
+    DayQuery, EventKey, PageRow, SourceHead, StoredEvent, body, count_after, count_between, event,
+    gone_among, heads, is_erased, locations, newest, page, used_sources,
 };
 pub use replays::{ReplayRow, replay_head, replays};
 pub use tokens::{Token, find_token, record_token_use, valid_tokens};

@@ -35,10 +35,7 @@ pub struct ReplayRow {
 
 /// Reads the number of the newest request.
 pub async fn replay_head(connection: &Connection) -> Result<i64, Error> {
-    match connection.row(query!(REPLAY_HEAD)).await? {
-        Some(row) => row.try_get("last_number"),
-        None => Ok(0),
-    }
+    connection.value(query!(REPLAY_HEAD)).await
 }
 
 /// Reads the next requests after `number`, in order, at most 100.

@@ -256,6 +256,34 @@ async fn reader_from_the_start_crosses_days_and_gaps_into_the_ring() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn running_backfill_read_does_not_count_as_waiting() {
+    let setup = Setup {
+        settings: "subscribe: {keepalive: 300ms, ring_bytes: 20KiB}\n",
+        ..Setup::default()
+    };
+    let relay = setup.start().await;
+    long_log(&relay, 1).await;
+    let _first = relay.listen("/subscribe/render?since=latest").await;
+    let ring = "hooks_subscribe_ring_bytes{source=\"render\"}";
+    relay.wait_metric(ring, |bytes| bytes > 0.0).await;
+
+    // The lock keeps the read running.
+    let holder = relay.db.client().await;
+    let lock = "begin; lock table events";
+    holder.batch_execute(lock).await.expect("the lock");
+    let mut stream = relay.listen("/subscribe/render?since=0").await;
+    let is_reading = "select count(*) > 0 from pg_stat_activity
+         where datname = current_database() and wait_event_type = 'Lock'
+             and query like '%log::PAGE%'";
+    relay.db.wait_for(is_reading, "true").await;
+
+    assert_eq!(relay.metric("hooks_subscribe_backfill_waiting").await, 0.0);
+
+    holder.batch_execute("rollback").await.expect("unlock");
+    assert_eq!(sequences(&mut stream, 1).await, [1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn newest_events_are_served_from_the_ring_alone() {
     let relay = TestApp::start().await;
     let last = long_log(&relay, 1).await;

@@ -88,7 +88,11 @@ async fn provider_id_filter_uses_the_index() {
         .await;
     db.execute("analyze events", &[]).await;
     let connection = connection(&db).await;
-    let look = number_parameters(include_str!("../../src/store/list_newest.sql"));
+    let list = hooks_subscribe::store::statements()
+        .into_iter()
+        .find(|sql| sql.name == "list::LIST_NEWEST")
+        .expect("the statement");
+    let look = number_parameters(list.text);
     connection
         .batch_execute(&format!("prepare look as {look}"))
         .await

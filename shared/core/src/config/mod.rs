@@ -175,15 +175,6 @@ impl Config {
     pub fn file_sources(&self) -> &BTreeMap<String, Source> {
         &self.sources
     }
-
-    /// The URL for sessions that hold a lock. It bypasses a transaction pooler if
-    /// `listen_database_url` does.
-    pub fn direct_database_url(&self) -> &Secret {
-        match &self.listen {
-            ListenSetting::Url(url) => url,
-            ListenSetting::Same | ListenSetting::Off => &self.database_url,
-        }
-    }
 }
 
 /// All errors of a configuration file, with their lines.

@@ -188,12 +188,7 @@ impl<'a> ConfigTable<'a> {
 
     /// Reads a list of strings. A single string counts as a list with one element.
     pub fn texts(&self, key: &'static str) -> Option<Vec<String>> {
-        self.value(key).and_then(|value| self.list(key, value))
-    }
-
-    /// Reads a value as a list of strings.
-    pub fn list(&self, key: &str, value: Value) -> Option<Vec<String>> {
-        let items = match value {
+        let items = match self.value(key)? {
             Value::Array(items) => items,
             single @ (Value::String(_) | Value::Number(_)) => vec![single],
             other => {
@@ -226,14 +221,6 @@ impl<'a> ConfigTable<'a> {
         ConfigTable {
             is_literal: self.is_literal,
             ..ConfigTable::new(self.path_of(key), self.raw(key), self.env, self.errors)
-        }
-    }
-
-    /// Wraps a nested mapping whose name the user has chosen. `key` is its path from this table.
-    pub fn entry(&self, key: &str, value: &'a Value) -> ConfigTable<'a> {
-        ConfigTable {
-            is_literal: self.is_literal,
-            ..ConfigTable::new(self.path_of(key), Some(value), self.env, self.errors)
         }
     }
 

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use tokio_postgres::types::ToSql;
+use tokio_postgres::types::{FromSqlOwned, ToSql};
 use tokio_postgres::{Client, Error, Row, Statement, ToStatement};
 
 /// The minimum time between two calls of `discard plans`. Planning makes a statement slower, so on
@@ -25,6 +25,8 @@ const SLOW_STATEMENT: Duration = Duration::from_millis(100);
 pub const MAX_KEPT_BUFFER_BYTES: usize = 4 << 20;
 
 /// A connection that caches its prepared statements.
+#[derive(derive_more::Debug)]
+#[debug("Connection(closed: {})", client.is_closed())]
 pub struct Connection {
     pub(super) client: Client,
     pub(super) watchdog: Watchdog,
@@ -43,14 +45,6 @@ pub(super) enum ServerAccess {
     /// A primary with `default_transaction_read_only`.
     ReadOnly,
     Standby,
-}
-
-impl std::fmt::Debug for Connection {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Connection")
-            .field("closed", &self.client.is_closed())
-            .finish_non_exhaustive()
-    }
 }
 
 /// A guard that extends the time limit of a connection's requests until it is dropped.
@@ -278,6 +272,32 @@ impl Connection {
     /// As [`Self::find`], and if there is no row.
     pub async fn one<T: FromRow>(&self, query: Query<'_>) -> Result<T, Error> {
         T::try_from_row(&self.one_row(query).await?)
+    }
+
+    /// Like [`Self::list`], but reads only the first column.
+    ///
+    /// # Errors
+    /// As [`Self::list`].
+    pub async fn column<T: FromSqlOwned>(&self, query: Query<'_>) -> Result<Vec<T>, Error> {
+        let rows = self.rows(query).await?;
+        rows.iter().map(|row| row.try_get(0)).collect()
+    }
+
+    /// Like [`Self::find`], but reads only the first column.
+    ///
+    /// # Errors
+    /// As [`Self::find`].
+    pub async fn find_value<T: FromSqlOwned>(&self, query: Query<'_>) -> Result<Option<T>, Error> {
+        let row = self.row(query).await?;
+        row.map(|row| row.try_get(0)).transpose()
+    }
+
+    /// Like [`Self::one`], but reads only the first column.
+    ///
+    /// # Errors
+    /// As [`Self::one`].
+    pub async fn value<T: FromSqlOwned>(&self, query: Query<'_>) -> Result<T, Error> {
+        self.one_row(query).await?.try_get(0)
     }
 
     /// Runs a statement and returns the number of changed rows.

@@ -6,26 +6,20 @@
 //! are not available, so they use loops.
 
 use super::Sql;
-use std::fmt::Debug;
 use tokio_postgres::types::ToSql;
 
 /// The value of one parameter.
 pub type Parameter<'a> = &'a (dyn ToSql + Sync);
 
 /// A statement with the values of its parameters. [`query!`](crate::query) creates it.
-#[derive(Clone, Copy)]
+/// `Debug` leaves out the values, which may be secret.
+#[derive(Clone, Copy, derive_more::Debug)]
+#[debug("{sql:?}")]
 pub struct Query<'a> {
     /// The statement.
     pub sql: Sql,
     /// The values, in the order of the parameters' numbers.
     pub parameters: &'a [Parameter<'a>],
-}
-
-/// Leaves out the values, which may be secret.
-impl Debug for Query<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.sql.fmt(f)
-    }
 }
 
 /// Joins a statement and its parameters, which are passed by name and in any order, into a

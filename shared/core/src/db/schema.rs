@@ -68,10 +68,7 @@ crate::statements! {
 /// # Errors
 /// If the database cannot be read. A missing schema is a state, not an error.
 pub async fn check_schema(connection: &Connection) -> Result<SchemaState, tokio_postgres::Error> {
-    let exists = connection
-        .row(query!(EXISTS))
-        .await?
-        .is_some_and(|row| row.get("exists"));
+    let exists: bool = connection.value(query!(EXISTS)).await?;
     if !exists {
         return Ok(SchemaState::Missing);
     }
@@ -89,38 +86,13 @@ pub async fn check_schema(connection: &Connection) -> Result<SchemaState, tokio_
         });
     }
 
-    Ok(compare(
-        row.get("version"),
-        row.get("oldest_build"),
-        SCHEMA_VERSION,
-    ))
-}
-
-fn compare(database: i32, oldest: i32, build: i32) -> SchemaState {
-    if database < build {
-        SchemaState::TooOld { database }
-    } else if build < oldest {
-        SchemaState::TooNew { database, oldest }
-    } else {
-        SchemaState::Fits
+    let oldest: i32 = row.get("oldest_build");
+    if SCHEMA_VERSION < oldest {
+        return Ok(SchemaState::TooNew {
+            database: row.get("version"),
+            oldest,
+        });
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn schema_accepts_builds_from_the_oldest_allowed_to_its_own_version() {
-        assert_eq!(compare(3, 2, 2), SchemaState::Fits);
-        assert_eq!(compare(3, 2, 3), SchemaState::Fits);
-        assert_eq!(compare(3, 2, 4), SchemaState::TooOld { database: 3 });
-        assert_eq!(
-            compare(3, 2, 1),
-            SchemaState::TooNew {
-                database: 3,
-                oldest: 2
-            }
-        );
-    }
+    Ok(SchemaState::Fits)
 }

@@ -28,7 +28,8 @@ const KEEPALIVES_COUNT: u32 = 3;
 
 /// The address of a database and how to connect to it. Clones share what they learn about its
 /// hosts. `Debug` does not show the password.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Target({:?})", hosts.entries)]
 pub struct DatabaseTarget {
     /// All connection settings except the hosts.
     base: Arc<tokio_postgres::Config>,
@@ -51,14 +52,6 @@ pub(super) enum ServerRole {
     PreferPrimary,
     /// A read-only server.
     Standby,
-}
-
-impl std::fmt::Debug for DatabaseTarget {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Target")
-            .field("hosts", &self.hosts.entries)
-            .finish_non_exhaustive()
-    }
 }
 
 impl DatabaseTarget {

@@ -4,7 +4,6 @@
 use crate::Secret;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rand::RngCore;
 use sha2::{Digest, Sha256};
 use std::time::Duration;
 
@@ -40,8 +39,7 @@ const MAX_TOKEN_BYTES: usize = 512;
 
 /// Generates a token.
 pub fn mint() -> Secret {
-    let mut bytes = [0u8; 32];
-    rand::rng().fill_bytes(&mut bytes);
+    let bytes: [u8; 32] = rand::random();
     Secret::from(format!("hk_{}", URL_SAFE_NO_PAD.encode(bytes)))
 }
 

@@ -142,9 +142,7 @@ pub trait RunningService: Sized {
     ///
     /// # Errors
     /// If the configuration cannot be applied. The service keeps running.
-    async fn reload(&self, _config: &Self::Config) -> Result<ReloadOutcome, StartError> {
-        Ok(ReloadOutcome::NeedsRestart)
-    }
+    async fn reload(&self, config: &Self::Config) -> Result<ReloadOutcome, StartError>;
 
     /// Reports that the service is not ready, accepts no new work, finishes open work, and stops.
     async fn stop(self);

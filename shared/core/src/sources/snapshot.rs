@@ -42,7 +42,6 @@ pub struct SourcesSnapshot {
     config: Arc<Config>,
     revision: Option<i64>,
     entries: BTreeMap<String, SourceEntry>,
-    shadowed: Vec<String>,
 }
 
 impl SourcesSnapshot {
@@ -57,7 +56,6 @@ impl SourcesSnapshot {
             config: Arc::new(config.clone()),
             revision: None,
             entries,
-            shadowed: Vec::new(),
         }
     }
 
@@ -78,8 +76,6 @@ impl SourcesSnapshot {
         for (name, entry) in managed {
             if !self.entries.contains_key(name) {
                 snapshot.entries.insert(name.clone(), entry.clone());
-            } else if !entry.is_deleted() {
-                snapshot.shadowed.push(name.clone());
             }
         }
         snapshot
@@ -133,10 +129,5 @@ impl SourcesSnapshot {
         self.entries()
             .filter(|(_, entry)| !entry.is_deleted())
             .map(|(name, _)| name)
-    }
-
-    /// The managed sources that are not in use, because the file defines their names.
-    pub fn shadowed(&self) -> &[String] {
-        &self.shadowed
     }
 }

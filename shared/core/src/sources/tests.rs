@@ -303,7 +303,6 @@ async fn file_overrides_names_and_sets_defaults() {
             .get("a")
             .is_some_and(|source| source.managed.is_none())
     );
-    assert_eq!(snapshot.shadowed(), ["a"]);
 
     let snapshot =
         live.reconfigure(&fixture.config(Service::Ingest, "retention: forever\nsources:"));

@@ -7,6 +7,7 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
 
 /// The pause before a restart. It keeps a task that always panics from flooding the log.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -38,6 +39,19 @@ impl EssentialTasks {
         task: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
         tokio::spawn(self.clone().run(name, task))
+    }
+
+    /// Like [`Self::spawn`], for an endless task that can simply be dropped at shutdown.
+    pub fn spawn_until(
+        &self,
+        name: &'static str,
+        shutdown: &CancellationToken,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let shutdown = shutdown.clone();
+        self.spawn(name, async move {
+            shutdown.run_until_cancelled(task).await;
+        });
     }
 
     /// Like [`Self::spawn`], but runs `task` within the calling task.

@@ -13,7 +13,7 @@ const WITHOUT_OFFSET: &[BorrowedFormatItem<'_>] =
     format_description!("[year]-[month]-[day]T[hour]:[minute][optional [:[second]]]");
 
 /// A time in a request or a response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, derive_more::From)]
 pub struct Timestamp(pub OffsetDateTime);
 
 impl std::fmt::Display for Timestamp {
@@ -86,12 +86,6 @@ pub fn parse(text: &str) -> Result<OffsetDateTime, &'static str> {
     match at.checked_to_offset(UtcOffset::UTC) {
         Some(utc) if (1970..=9999).contains(&utc.year()) => Ok(utc),
         _ => Err("must be in the years 1970 to 9999"),
-    }
-}
-
-impl From<OffsetDateTime> for Timestamp {
-    fn from(at: OffsetDateTime) -> Self {
-        Self(at)
     }
 }
 

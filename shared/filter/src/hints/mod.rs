@@ -79,6 +79,8 @@ impl RecentEvents {
 }
 
 /// A recent event of a searched source.
+#[derive(derive_more::Debug)]
+#[debug("Sample {{ .. }}")]
 pub struct SampleEvent {
     /// The event's content. The caller must have masked the credentials in headers and target.
     pub document: Document,
@@ -91,12 +93,6 @@ impl SampleEvent {
     /// Whether the field at this path is a credential or lies inside one, so hints must ignore it.
     fn is_within_credential(&self, path: &[String]) -> bool {
         (self.is_credential)("") || path.iter().any(|name| (self.is_credential)(name))
-    }
-}
-
-impl std::fmt::Debug for SampleEvent {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Sample").finish_non_exhaustive()
     }
 }
 

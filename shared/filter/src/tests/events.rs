@@ -305,6 +305,21 @@ fn bodies_are_read_as_their_headers_declare() {
     }
 }
 
+#[test]
+fn all_frames_of_a_zstd_body_are_read() {
+    // The header of a frame that stores eight bytes uncompressed.
+    let header: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd, 0x20, 0x08, 0x41, 0, 0];
+    let skippable: &[u8] = &[0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 0xff];
+    let body = [header, b"{\"a\":1}\n", skippable, header, b"{\"a\":2}\n"].concat();
+    let headers = [
+        ("Content-Type", "application/x-ndjson"),
+        ("Content-Encoding", "zstd"),
+    ];
+
+    let filter = Filter::read("a=2").expect("a filter");
+    assert_eq!(filter.explain(&event(&headers, body)), None);
+}
+
 /// Why the filter excludes the document.
 fn explain(filter: &str, document: &Document) -> String {
     let filter = Filter::read(filter).expect("a filter");

@@ -100,6 +100,12 @@ pub(crate) fn tables(verifier: &Value) -> Vec<Table> {
         .unwrap_or_default()
 }
 
+/// Whether your own applications publish the events of a source with this verifier.
+pub fn is_published(verifier: &Value) -> bool {
+    let is_publish = |table: &Table| table.scheme_type() == Some(SchemeType::Publish);
+    resolve(verifier).is_ok_and(|tree| tree.leaves().into_iter().all(is_publish))
+}
+
 /// Resolves a `verifier` value to its tables, with presets looked up and overrides applied.
 pub(crate) fn resolve(verifier: &Value) -> Result<SchemeTree<Table>, SettingsError> {
     resolve_at(verifier, "verifier", 0)
@@ -254,6 +260,20 @@ mod tests {
         );
         assert!(!table.map.contains_key("id"));
         assert_eq!(table.preset, Some("stripe"));
+    }
+
+    #[test]
+    fn every_spelling_of_publish_is_published() {
+        for (verifier, expected) in [
+            (json!("publish"), true),
+            (json!({"type": "publish"}), true),
+            (json!({"preset": "publish"}), true),
+            (json!(["publish"]), true),
+            (json!(["publish", "stripe"]), false),
+            (json!(null), false),
+        ] {
+            assert_eq!(is_published(&verifier), expected, "{verifier}");
+        }
     }
 
     #[test]

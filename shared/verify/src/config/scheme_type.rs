@@ -65,9 +65,3 @@ impl SchemeType {
         Self::from_name(value.as_str()?)
     }
 }
-
-/// Whether your own applications publish the events of a source with this verifier.
-pub fn is_published(verifier: &Value) -> bool {
-    let name = verifier.get("type").unwrap_or(verifier);
-    SchemeType::from_value(name) == Some(SchemeType::Publish)
-}

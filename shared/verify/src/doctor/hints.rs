@@ -110,11 +110,7 @@ pub(super) fn explain_missing(case: &Case<'_>) -> Vec<String> {
     // only identifies the sender.
     let is_sns = has_sns(&tables);
     let in_headers = !expected_headers.is_empty() && !is_sns;
-    if in_headers
-        && expected_headers
-            .iter()
-            .any(|header| is_present(header, &view))
-    {
+    if in_headers && expected_headers.iter().any(|header| header.is_in(&view)) {
         return vec![
             "The signature itself is there. Something between the sender and the relay may have \
              removed the missing value."
@@ -211,10 +207,6 @@ fn has_sns(tables: &[Table]) -> bool {
         .any(|table| table.scheme_type() == Some(SchemeType::Sns))
 }
 
-fn is_present(selector: &Selector, view: &RequestView<'_>) -> bool {
-    !selector.all(view).is_empty()
-}
-
 /// Whether the scheme expects GitHub's SHA-256 header, and the request has the older one.
 fn has_only_sha1_header(expected_headers: &[Selector], view: &RequestView<'_>) -> bool {
     let expects_sha256 = expected_headers
@@ -239,7 +231,7 @@ fn presets_with_present_headers(
             scheme_tree::tables(preset.verifier)
                 .iter()
                 .flat_map(signature_headers)
-                .any(|header| !expected_headers.contains(&header) && is_present(&header, view))
+                .any(|header| !expected_headers.contains(&header) && header.is_in(view))
         })
         .map(|preset| preset.name)
         .collect();

@@ -243,7 +243,7 @@ fn handshake_credentials(table: &Table) -> Vec<String> {
 }
 
 /// The valid templates in a table's `signed`.
-fn signed_templates(table: &Table) -> impl Iterator<Item = Template> {
+pub(crate) fn signed_templates(table: &Table) -> impl Iterator<Item = Template> {
     owned_texts(table.map.get("signed"))
         .into_iter()
         .filter_map(|text| Template::parse(&text).ok())

@@ -2,8 +2,8 @@
 //! removes that credential by default, so pages and commands must tell users about it.
 
 use super::credentials::{event_credentials, signatures_in_authorization};
-use crate::config::scheme_tree::{self, Table};
-use crate::config::scheme_type::{SchemeType, is_published};
+use crate::config::scheme_tree::{self, Table, is_published};
+use crate::config::scheme_type::SchemeType;
 use crate::request::selector::Selector;
 use serde_json::Value;
 use std::fmt;

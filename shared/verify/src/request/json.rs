@@ -13,6 +13,14 @@ use std::fmt;
 /// The maximum nesting depth of a body. The parser needs a byte for each open list or object.
 const MAX_DEPTH: usize = MAX_DECODED_BYTES;
 
+/// The letters of a name, without their case. Converts both ways, because Go's parser even matches
+/// `ſ` (long s) with `s`, and the Kelvin sign with `k`.
+fn fold_case(name: &str) -> impl Iterator<Item = char> {
+    name.chars()
+        .flat_map(char::to_lowercase)
+        .flat_map(char::to_uppercase)
+}
+
 /// The text of one valid JSON value. Each lookup reads that text again.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Json<'t>(&'t str);
@@ -66,18 +74,19 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// Counts the members of an object whose name passes `is_match`.
-    pub(crate) fn count_members(self, is_match: impl Fn(&str) -> bool) -> usize {
+    /// Whether a handler's parser might read another value for this member than [`Self::get`] does,
+    /// because the object has the name more than once, or in another case.
+    pub(crate) fn is_ambiguous(self, name: &str) -> bool {
         let mut count = 0;
-        self.for_each(|name, _| {
-            if name
-                .and_then(Self::text)
-                .is_some_and(|name| is_match(&name))
-            {
+        self.for_each(|key, _| {
+            let key = key.and_then(Self::text);
+            if key.is_some_and(|key| fold_case(&key).eq(fold_case(name))) {
                 count += 1;
             }
         });
-        count
+
+        let expected = usize::from(self.get(name).is_some());
+        count > expected
     }
 
     /// The name of the first member that holds an object or a list, skipping the names in `except`.

@@ -136,9 +136,7 @@ impl<'a> RequestView<'a> {
     fn may_be_form(&self) -> bool {
         const FORM: &[u8] = b"application/x-www-form-urlencoded";
         match self.header_lines("content-type").next() {
-            Some(value) => {
-                value.len() >= FORM.len() && media_type(value).eq_ignore_ascii_case(FORM)
-            }
+            Some(value) => media_type(value).eq_ignore_ascii_case(FORM),
             None => true,
         }
     }
@@ -152,7 +150,7 @@ impl<'a> RequestView<'a> {
             .headers
             .iter()
             .filter(move |(key, _)| key.eq_ignore_ascii_case(name.as_bytes()))
-            .map(|(_, value)| trim(value))
+            .map(|(_, value)| value.trim_ascii())
             .filter(|value| !value.is_empty())
     }
 
@@ -230,11 +228,6 @@ fn unambiguous_value<T: PartialEq>(
         )));
     }
     Ok(Some(first))
-}
-
-/// Removes the white space around a header value, which is not part of it.
-pub(crate) fn trim(value: &[u8]) -> &[u8] {
-    value.trim_ascii()
 }
 
 /// A `Content-Type` without its parameters.

@@ -1,6 +1,7 @@
 //! Type `basic`: HTTP basic authentication (RFC 7617). The secret is `user:password`.
 
 use super::check::{Check, CompileContext, Coverage};
+use super::token::after_prefix;
 use crate::SignError;
 use crate::keys::algorithm::any_equal;
 use crate::keys::encoding::Encoding;
@@ -13,7 +14,7 @@ use zeroize::Zeroizing;
 
 const HEADER: &str = "Authorization";
 /// The text before the credentials. It is case-insensitive (RFC 9110 section 11.1).
-const PREFIX: &[u8] = b"basic ";
+const PREFIX: &str = "basic ";
 
 #[derive(Debug)]
 struct BasicAuthCheck {
@@ -80,9 +81,5 @@ impl Check for BasicAuthCheck {
 
 /// Decodes `user:password` from the header's value.
 fn credentials(value: &[u8]) -> Option<Vec<u8>> {
-    let (prefix, rest) = value.split_at_checked(PREFIX.len())?;
-    if !prefix.eq_ignore_ascii_case(PREFIX) {
-        return None;
-    }
-    Encoding::Base64.decode(rest.trim_ascii())
+    Encoding::Base64.decode(after_prefix(PREFIX, value)?)
 }

@@ -13,6 +13,7 @@ use super::token::{after_prefix, www_authenticate};
 use crate::config::fields::Fields;
 use crate::handshake::OpenTexts;
 use crate::jwt::JwtParts;
+use crate::keys::algorithm::any_mac_matches;
 use crate::keys::encoding::Encoding;
 use crate::keys::jwk::Jwk;
 use crate::keys::key_set::KeySet;
@@ -28,7 +29,7 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
 use std::sync::Arc;
-use subtle::{Choice, ConstantTimeEq as _};
+use subtle::ConstantTimeEq as _;
 use time::{Duration, OffsetDateTime};
 
 /// The key is not fetched if its id is longer than this. Plaid's ids are UUIDs, which have 36
@@ -425,7 +426,10 @@ impl Jws {
         }
 
         match &self.keys {
-            JwsKeys::Hs256(keys) => Ok(hmac_matches(keys, token)),
+            JwsKeys::Hs256(keys) => {
+                let offered = std::slice::from_ref(&token.signature);
+                Ok(any_mac_matches(keys, offered, &token.signing_input).into())
+            }
             JwsKeys::Rs256(keys) => keys.verify(token, now),
             JwsKeys::Es256 {
                 configured_keys, ..
@@ -623,13 +627,6 @@ pub(super) fn unverified_claims(token: &[u8]) -> Option<Map<String, Value>> {
         return None;
     }
     Some(parse(token)?.claims)
-}
-
-fn hmac_matches(keys: &[MacKey], token: &JwsToken) -> bool {
-    let is_match = keys.iter().fold(Choice::from(0), |is_match, key| {
-        is_match | key.digest(&token.signing_input).ct_eq(&token.signature)
-    });
-    is_match.into()
 }
 
 impl Check for Jws {

@@ -8,7 +8,7 @@ use crate::{
     VerifierSettings,
 };
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::datetime;
@@ -579,6 +579,20 @@ fn no_verifier_of_a_source_accepts_what_its_handshake_has_signed() {
             "{}",
         ),
     );
+}
+
+#[test]
+fn twilio_rejects_what_a_handshake_has_signed() {
+    let custom_scheme = custom(false, &json!({"query:ask": "[a-z:/.]+"}));
+    let mut settings = settings(json!([custom_scheme, "twilio"]), &["secret"]);
+    settings.public_url = Some("https://e.x/in".into());
+
+    let digest = hex::decode(obtain_hmac(&settings, "https://e.x/inab")).unwrap();
+    let signature = format!("X-Twilio-Signature: {}", STANDARD.encode(digest));
+    let algorithm = "X-Twilio-Webhooks-Signature-Settings: algorithm=HMAC_SHA256";
+    let forged = request("POST", "/in", &[&signature, algorithm], "a=b");
+
+    assert_proves_nothing(&settings, &forged);
 }
 
 /// A request that Stripe has signed with the secret `secret`.

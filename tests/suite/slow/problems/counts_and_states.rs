@@ -122,15 +122,10 @@ async fn all_rejected_requests_are_counted_and_only_the_providers_are_a_problem(
         "door: 1 request was rejected: too large.",
     ];
     assert_has(&output(&relay, "doctor").await, &results);
-    for list in [
-        output(&relay, "sources list").await,
-        relay.try_ctl_on_database(&["sources", "list"]).await.stdout,
-    ] {
-        assert_has(
-            &list,
-            &["repo rejected requests", "door rejecting", "too large"],
-        );
-    }
+    assert_has(
+        &output(&relay, "sources list").await,
+        &["repo rejected requests", "door rejecting", "too large"],
+    );
 
     relay
         .db

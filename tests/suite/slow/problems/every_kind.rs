@@ -246,12 +246,6 @@ async fn assert_doctor_helps_without_the_inspector(relay: &Relay) {
     ] {
         assert!(report.contains(part), "{part}: {report}");
     }
-
-    let list = relay.try_ctl_with(&["sources", "list"], &env).await;
-    assert!(
-        list.stdout.contains("active?") && !list.stdout.contains("active "),
-        "{list:?}"
-    );
 }
 
 #[tokio::test]

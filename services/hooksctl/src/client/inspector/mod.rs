@@ -12,8 +12,6 @@ mod problems;
 mod sources;
 mod subscriptions;
 
-pub use sources::RejectedLookup;
-
 use super::Endpoint;
 use hooks_core::Secret;
 

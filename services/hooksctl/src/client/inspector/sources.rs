@@ -13,14 +13,6 @@ use hooks_inspector_api::sources::{
 };
 use reqwest::Method;
 
-/// The result of looking for a rejected request.
-#[derive(Debug)]
-pub enum RejectedLookup {
-    Found(Box<RejectedRequestDetail>),
-    /// The source or the request does not exist. The error does not say which.
-    Missing(anyhow::Error),
-}
-
 impl Inspector {
     pub async fn sources(&self) -> Result<Vec<Source>> {
         self.pages(&["api", "sources"], &NoParameters {}, "sources")?
@@ -106,7 +98,11 @@ impl Inspector {
 
     /// The rejected request with this id, or the newest one. Fails if the source does not record
     /// rejected requests.
-    pub async fn rejected_request(&self, source: &str, id: Option<i64>) -> Result<RejectedLookup> {
+    pub async fn rejected_request(
+        &self,
+        source: &str,
+        id: Option<i64>,
+    ) -> Result<RejectedRequestDetail> {
         let segment = match id {
             Some(id) => id.to_string(),
             None => "latest".to_owned(),
@@ -117,13 +113,7 @@ impl Inspector {
         };
 
         let url = self.url(&["api", "sources", source, "rejected", &segment]);
-        match self.try_send(self.api_request(Method::GET, url)?).await? {
-            Ok(response) => Ok(RejectedLookup::Found(self.parse(response).await?)),
-            Err(rejection) if rejection.code == Some(ErrorCode::NotFound) => {
-                Ok(RejectedLookup::Missing(rejection.explain(self, &about)))
-            }
-            Err(rejection) => Err(rejection.explain(self, &about)),
-        }
+        self.get(url, &about).await
     }
 }
 

@@ -23,9 +23,10 @@ const MAX_SILENT_INTERVALS: f64 = 2.5;
 /// Time limit for the response's headers, which the server sends immediately.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A piece of the stream.
+/// What a connection has received, or what the reader reports about its connections.
 #[derive(Debug)]
-pub enum StreamPart {
+pub enum StreamItem {
+    Connected(Connected),
     Message(Box<Message>),
     /// A message that cannot be read, and why.
     Unreadable {
@@ -37,6 +38,23 @@ pub enum StreamPart {
     Filtered {
         last: i64,
     },
+    /// The connection was lost, for this reason. It is reported once, and the reader keeps
+    /// reconnecting.
+    Lost(String),
+    /// The server rejects the request permanently. Nothing follows.
+    Stopped(anyhow::Error),
+}
+
+/// A new connection.
+#[derive(Debug, Clone, Copy)]
+pub struct Connected {
+    /// The sequence after which this connection starts.
+    pub cursor: i64,
+    /// The sequence of the source's newest event.
+    pub newest: i64,
+    /// True if an earlier connection was lost.
+    pub is_reconnect: bool,
+    pub wanted_reports: Option<WantedReports>,
 }
 
 /// How a connection ended.
@@ -61,7 +79,8 @@ pub struct StreamConnection {
     source: String,
     response: reqwest::Response,
     parser: Parser,
-    silence: Duration,
+    /// How often the server sends a keepalive.
+    pub keepalive_interval: Duration,
     /// What the service wants a forwarder to report, if anything.
     pub wanted_reports: Option<WantedReports>,
 }
@@ -97,28 +116,22 @@ impl StreamConnection {
         }
         check_content_type(endpoint, &response)?;
 
-        let silence = keepalive_interval(&response).mul_f64(MAX_SILENT_INTERVALS);
         let wanted = response.headers().get(WANTED_HEADER);
         Ok(Self {
             wanted_reports: wanted.and_then(|value| value.to_str().ok()?.parse().ok()),
             source: source.to_owned(),
+            keepalive_interval: keepalive_interval(&response),
             response,
             parser: Parser::default(),
-            silence,
         })
     }
 
-    /// How long the connection may be silent before it counts as dead.
-    pub fn silence(&self) -> Duration {
-        self.silence
-    }
-
     /// The next message or comment.
-    pub async fn next(&mut self) -> Result<StreamPart, ConnectionEnd> {
+    pub async fn next(&mut self) -> Result<StreamItem, ConnectionEnd> {
         loop {
             while let Some(frame) = self.parser.next_frame() {
-                if let Some(part) = parse_frame(&self.source, frame) {
-                    return Ok(part);
+                if let Some(item) = parse_frame(&self.source, frame) {
+                    return Ok(item);
                 }
             }
 
@@ -132,7 +145,8 @@ impl StreamConnection {
     pub async fn read(&mut self) -> Result<Bytes, ConnectionEnd> {
         let started = SleepAwareInstant::now();
         let mut chunk = std::pin::pin!(self.response.chunk());
-        let check_interval = (self.silence / 5).min(Duration::from_secs(1));
+        let max_silence = self.keepalive_interval.mul_f64(MAX_SILENT_INTERVALS);
+        let check_interval = (max_silence / 5).min(Duration::from_secs(1));
 
         loop {
             match tokio::time::timeout(check_interval, &mut chunk).await {
@@ -149,7 +163,7 @@ impl StreamConnection {
                 }
                 Err(_) => {
                     let silent = started.elapsed();
-                    if silent >= self.silence {
+                    if silent >= max_silence {
                         return Err(ConnectionEnd::Silent(silent));
                     }
                 }
@@ -215,12 +229,12 @@ fn keepalive_interval(response: &reqwest::Response) -> Duration {
 
 /// Interprets a frame. Returns `None` for comments and notices (the server's messages about the
 /// stream itself) that need no action.
-fn parse_frame(source: &str, frame: Frame) -> Option<StreamPart> {
+fn parse_frame(source: &str, frame: Frame) -> Option<StreamItem> {
     match frame {
-        Frame::Comment(text) => Comment::parse(&text).map(StreamPart::Comment),
+        Frame::Comment(text) => Comment::parse(&text).map(StreamItem::Comment),
         Frame::Message { id, event, data } if event == NOTICE_EVENT => {
             match serde_json::from_str::<Notice<'_>>(&data).ok()?.reason {
-                NoticeReason::Filtered => Some(StreamPart::Filtered { last: id? }),
+                NoticeReason::Filtered => Some(StreamItem::Filtered { last: id? }),
                 // The stream reports these in comments as well.
                 NoticeReason::Start
                 | NoticeReason::Skipped
@@ -233,8 +247,8 @@ fn parse_frame(source: &str, frame: Frame) -> Option<StreamPart> {
             // field.
             let source = if event.is_empty() { source } else { &event };
             Some(match Message::parse(source, id, &data) {
-                Ok(message) => StreamPart::Message(Box::new(message)),
-                Err(error) => StreamPart::Unreadable {
+                Ok(message) => StreamItem::Message(Box::new(message)),
+                Err(error) => StreamItem::Unreadable {
                     sequence: id,
                     reason: error.message,
                 },
@@ -247,7 +261,7 @@ fn parse_frame(source: &str, frame: Frame) -> Option<StreamPart> {
 mod tests {
     use super::*;
 
-    fn notice(id: Option<i64>, data: &str) -> Option<StreamPart> {
+    fn notice(id: Option<i64>, data: &str) -> Option<StreamItem> {
         let frame = Frame::Message {
             id,
             event: NOTICE_EVENT.to_owned(),
@@ -263,7 +277,7 @@ mod tests {
 
         assert!(matches!(
             notice(Some(9), filtered),
-            Some(StreamPart::Filtered { last: 9 })
+            Some(StreamItem::Filtered { last: 9 })
         ));
         for (id, data) in [(None, filtered), (Some(9), start), (Some(9), "nonsense")] {
             assert!(notice(id, data).is_none(), "{data}");

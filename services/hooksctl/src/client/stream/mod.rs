@@ -6,11 +6,11 @@ mod message;
 mod parser;
 mod reader;
 
-pub use connection::{ConnectionEnd, StreamConnection, StreamPart};
+pub use connection::{Connected, ConnectionEnd, StreamConnection, StreamItem};
 pub use hooks_subscribe_api::{Comment, MissedEvents};
 pub use instant::SleepAwareInstant;
 pub use message::{Message, MessageBody};
 // Only `dev` parses a stream by itself.
 #[cfg(unix)]
 pub use parser::{Frame, Parser};
-pub use reader::{Connected, ReaderOptions, StreamItem, StreamQueue, reconnect_delay};
+pub use reader::{ReaderOptions, StreamQueue, reconnect_delay};

@@ -3,16 +3,14 @@
 //! While `forward` retries an event, the reader reads ahead, up to a limit. This keeps the
 //! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
-use super::connection::{StreamConnection, StreamPart};
-use super::message::Message;
-use crate::client::Endpoint;
+use super::connection::{Connected, StreamConnection, StreamItem};
+use crate::client::{Endpoint, range_query};
 use crate::error::{Exit, ExitExt as _};
 use anyhow::Result;
 use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_push_api::settings::StartPosition;
-use hooks_subscribe_api::forward::WantedReports;
-use hooks_subscribe_api::{Comment, ListQuery, MissedEvents, Order};
+use hooks_subscribe_api::{Comment, ListQuery, MissedEvents};
 use rand::Rng;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -37,45 +35,12 @@ pub struct ReaderOptions {
     pub forward_target: Option<String>,
 }
 
-/// What the reader has received.
-#[derive(Debug)]
-pub enum StreamItem {
-    Connected(Connected),
-    Message(Box<Message>),
-    Unreadable {
-        sequence: Option<i64>,
-        reason: String,
-    },
-    Comment(Comment),
-    /// The filter left out the events up to the sequence `last`.
-    Filtered {
-        last: i64,
-    },
-    /// The connection was lost, for this reason. It is reported once, and the reader keeps
-    /// reconnecting.
-    Lost(String),
-    /// The server rejects the request permanently. Nothing follows.
-    Stopped(anyhow::Error),
-}
-
-/// A new connection.
-#[derive(Debug, Clone, Copy)]
-pub struct Connected {
-    /// The sequence after which this connection starts.
-    pub cursor: i64,
-    /// The sequence of the source's newest event.
-    pub newest: i64,
-    /// True if an earlier connection was lost.
-    pub is_reconnect: bool,
-    pub wanted_reports: Option<WantedReports>,
-}
-
 /// An item on its way from the reader to the queue's owner.
 #[derive(Debug)]
 struct QueueEntry {
     item: StreamItem,
     /// A message's share of [`MAX_READ_AHEAD_BYTES`], released when it leaves the queue.
-    _capacity: Option<OwnedSemaphorePermit>,
+    _capacity: OwnedSemaphorePermit,
 }
 
 /// Whether a reader is started for a new queue, or replaces the queue's previous reader.
@@ -186,14 +151,14 @@ impl StreamReader {
             let reason = match self.connect().await {
                 Ok((connection, connected)) => self.follow(connection, connected).await?,
                 Err(error) if self.is_final(&error) => {
-                    return self.send(StreamItem::Stopped(error)).await;
+                    return self.enqueue(StreamItem::Stopped(error)).await;
                 }
                 Err(error) => format!("{error:#}"),
             };
 
             if !self.is_lost {
                 self.is_lost = true;
-                self.send(StreamItem::Lost(reason)).await?;
+                self.enqueue(StreamItem::Lost(reason)).await?;
             }
             tokio::time::sleep(reconnect_delay()).await;
         }
@@ -249,7 +214,7 @@ impl StreamReader {
     ) -> Option<String> {
         self.has_connected = true;
         self.is_lost = false;
-        self.send(StreamItem::Connected(connected)).await?;
+        self.enqueue(StreamItem::Connected(connected)).await?;
 
         if self.options.include_stale
             && let Err(error) = self.fetch(connected.cursor, connected.newest).await?
@@ -259,7 +224,7 @@ impl StreamReader {
 
         loop {
             match connection.next().await {
-                Ok(part) => self.enqueue(part).await?,
+                Ok(item) => self.enqueue(item).await?,
                 Err(end) => return Some(end.to_string()),
             }
         }
@@ -279,7 +244,7 @@ impl StreamReader {
         } = self.options.clone();
         match find_expired(&endpoint, &source, cursor, newest).await {
             Ok(Some(missed)) => {
-                self.enqueue(StreamPart::Comment(Comment::Expired(missed)))
+                self.enqueue(StreamItem::Comment(Comment::Expired(missed)))
                     .await?
             }
             Ok(None) => {}
@@ -287,64 +252,52 @@ impl StreamReader {
         }
 
         let query = ListQuery {
-            after: Some(cursor),
-            before: newest.checked_add(1),
-            order: Some(Order::OldestFirst),
             filter: filter.as_ref().map(Filter::to_string),
-            ..ListQuery::default()
+            ..range_query(&(cursor + 1..=newest))
         };
         let mut events = std::pin::pin!(endpoint.events(&source, &query));
         while let Some(event) = events.next().await {
             match event {
                 Ok(mut message) => {
                     message.moves_cursor = true;
-                    self.enqueue(StreamPart::Message(Box::new(message))).await?;
+                    self.enqueue(StreamItem::Message(Box::new(message))).await?;
                 }
                 Err(error) => return Some(Err(error)),
             }
         }
 
         if query.filter.is_some() {
-            self.enqueue(StreamPart::Filtered { last: newest }).await?;
+            self.enqueue(StreamItem::Filtered { last: newest }).await?;
         }
         Some(Ok(()))
     }
 
-    /// Advances the position past a part of the stream, and queues it. Waits while the queue is
-    /// full.
-    async fn enqueue(&mut self, part: StreamPart) -> Option<()> {
-        match part {
-            StreamPart::Message(message) => {
-                if message.moves_cursor {
-                    self.move_to(message.sequence);
-                }
-
-                let bytes = message.raw.len().clamp(1, MAX_READ_AHEAD_BYTES / 2) as u32;
-                let capacity = self.capacity.clone().acquire_many_owned(bytes).await.ok()?;
-                let entry = QueueEntry {
-                    item: StreamItem::Message(message),
-                    _capacity: Some(capacity),
-                };
-                self.sender.send(entry).await.ok()
+    /// Advances the position past an item, and queues it. Waits while the queue is full.
+    async fn enqueue(&mut self, item: StreamItem) -> Option<()> {
+        match &item {
+            StreamItem::Message(message) if message.moves_cursor => self.move_to(message.sequence),
+            StreamItem::Unreadable {
+                sequence: Some(sequence),
+                ..
+            } => self.move_to(*sequence),
+            StreamItem::Filtered { last } => self.move_to(*last),
+            StreamItem::Comment(Comment::Skipped(missed) | Comment::Expired(missed)) => {
+                self.move_to(missed.last);
             }
-            StreamPart::Unreadable { sequence, reason } => {
-                if let Some(sequence) = sequence {
-                    self.move_to(sequence);
-                }
-                self.send(StreamItem::Unreadable { sequence, reason }).await
-            }
-            StreamPart::Filtered { last } => {
-                self.move_to(last);
-                self.send(StreamItem::Filtered { last }).await
-            }
-            StreamPart::Comment(Comment::Keepalive) => Some(()),
-            StreamPart::Comment(comment) => {
-                if let Comment::Skipped(missed) | Comment::Expired(missed) = comment {
-                    self.move_to(missed.last);
-                }
-                self.send(StreamItem::Comment(comment)).await
-            }
+            StreamItem::Comment(Comment::Keepalive) => return Some(()),
+            _ => {}
         }
+
+        let bytes = match &item {
+            StreamItem::Message(message) => message.raw.len().clamp(1, MAX_READ_AHEAD_BYTES / 2),
+            _ => 0,
+        };
+        let capacity = self.capacity.clone().acquire_many_owned(bytes as u32);
+        let entry = QueueEntry {
+            item,
+            _capacity: capacity.await.ok()?,
+        };
+        self.sender.send(entry).await.ok()
     }
 
     /// Advances the position. It never moves back: the server may report skipped events after newer
@@ -364,14 +317,6 @@ impl StreamReader {
             || error.is_exit(Exit::NotFound)
             || error.is_exit(Exit::Usage);
         is_rejected || (error.is_exit(Exit::Failure) && !self.has_connected)
-    }
-
-    async fn send(&self, item: StreamItem) -> Option<()> {
-        let entry = QueueEntry {
-            item,
-            _capacity: None,
-        };
-        self.sender.send(entry).await.ok()
     }
 }
 

@@ -41,11 +41,8 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
 }
 
 async fn check(global: &Global, args: Args) -> Result<()> {
-    let connection = database::connect(ConnectionOptions::without_limits(
-        "hooksctl admin check-bodies",
-    ))
-    .await?;
-    database::expect_schema(&connection).await?;
+    let options = ConnectionOptions::without_limits("hooksctl admin check-bodies");
+    let connection = database::connect_checked(options).await?;
 
     let days = stored_days(&connection, args.source.as_deref()).await?;
     let total: i64 = days.iter().map(|day| day.events).sum();

@@ -54,8 +54,8 @@ struct InviteJson<'a> {
 
 pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
-    let connection = database::connect(ConnectionOptions::service("hooksctl admin")).await?;
-    database::expect_schema(&connection).await?;
+    let connection =
+        database::connect_checked(ConnectionOptions::service("hooksctl admin")).await?;
 
     let id = Uuid::new_v4();
     let code = invite::mint();

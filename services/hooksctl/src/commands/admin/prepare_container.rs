@@ -14,8 +14,8 @@ use hooks_core::query;
 use hooks_core::secrets::key_check::{self, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::production;
+use hooks_http1::destination::Policy;
 use hooks_inspector_api::config::parse_heartbeat_url;
-use hooks_push_api::config::parse_destinations;
 use hooks_push_api::retention;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -120,7 +120,7 @@ fn check_variables(file_text: &str) -> Result<()> {
     )?;
     check(
         "HOOKS_ALLOW_DESTINATIONS",
-        |text| parse_destinations(text).is_ok(),
+        |text| Policy::parse(text).is_ok(),
         "private, or to ranges with commas between them, such as 10.0.0.0/8,fd00::/8",
     )
 }

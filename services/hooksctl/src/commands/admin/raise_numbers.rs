@@ -26,8 +26,8 @@ pub(crate) async fn after_restore(global: &Global) -> Result<()> {
 
 /// Raises every source's event numbers above any number that may have been used before.
 pub(crate) async fn raise(global: &Global) -> Result<()> {
-    let connection = database::connect(ConnectionOptions::service("hooksctl admin")).await?;
-    database::expect_schema(&connection).await?;
+    let connection =
+        database::connect_checked(ConnectionOptions::service("hooksctl admin")).await?;
 
     connection
         .row(query!(store::RAISE_HEADS))

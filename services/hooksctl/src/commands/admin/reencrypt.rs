@@ -24,11 +24,8 @@ struct ResultJson {
 
 pub(crate) async fn run(global: &Global) -> Result<()> {
     let keyring = database::keyring()?;
-    let connection = database::connect(ConnectionOptions::without_limits(
-        "hooksctl admin reencrypt",
-    ))
-    .await?;
-    database::expect_schema(&connection).await?;
+    let options = ConnectionOptions::without_limits("hooksctl admin reencrypt");
+    let connection = database::connect_checked(options).await?;
 
     let subscriptions = reseal_subscriptions(&connection, &keyring).await?;
     let sources = reseal_sources(&connection, &keyring).await?;

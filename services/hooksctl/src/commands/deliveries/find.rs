@@ -1,6 +1,6 @@
 //! Finds deliveries by the name of their event or by their id.
 
-use crate::args::event_name::EventName;
+use crate::args::event_name;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::delivery::resume;
@@ -8,6 +8,7 @@ use crate::output::{hooksctl, printable, quoted, with_commands};
 use anyhow::Result;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
+use hooks_inspector_api::erasure::EventKey;
 use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
 use hooks_inspector_api::push::{Delivery, Subscription};
 use hooks_push_api::SubscriptionState;
@@ -20,7 +21,7 @@ pub enum DeliveryLookup {
     /// At least one delivery.
     Deliveries(Vec<Delivery>),
     /// There is no delivery yet, because the subscription has not reached the event.
-    Backlog(EventName, Box<Subscription>),
+    Backlog(EventKey, Box<Subscription>),
 }
 
 /// Finds the delivery with this id (dlv_…), or the deliveries of an event such as demo/2.
@@ -36,7 +37,7 @@ pub(crate) async fn find(
         return Ok(DeliveryLookup::Deliveries(vec![detail.delivery]));
     }
 
-    let event: EventName = name.parse().map_err(|_| {
+    let event = event_name::parse(name).map_err(|_| {
         CommandError::usage(format!(
             "`{name}` is not a delivery: write its event, such as demo/2, or its id (dlv_…)"
         ))
@@ -77,7 +78,7 @@ pub(crate) async fn find(
 /// Says why an event has no delivery, and suggests a `replay` command. If every subscription's
 /// filter excludes the event, that command has `--ignore-filter`.
 fn explain_missing(
-    event: &EventName,
+    event: &EventKey,
     subscription: Option<&str>,
     excluded: &[ExcludedSubscription],
     others: &[Subscription],
@@ -114,7 +115,7 @@ fn explain_missing(
 }
 
 /// Says why a subscription has not reached the event yet, and which command helps.
-pub fn explain_backlog(event: &EventName, subscription: &Subscription) -> String {
+pub fn explain_backlog(event: &EventKey, subscription: &Subscription) -> String {
     let name = printable(&subscription.settings.name);
     let state = subscription.state;
     if state != SubscriptionState::Active {

@@ -4,6 +4,7 @@ use super::find::{DeliveryLookup, explain_backlog, find};
 use super::list;
 use crate::args::Global;
 use crate::client::Inspector;
+use crate::error::{Exit, ExitExt as _};
 use crate::output::delivery::{
     RequestResult, delivery_name, error_headline, event_name, is_stopped, resume, state,
 };
@@ -302,7 +303,8 @@ async fn describe_event(inspector: &Inspector, delivery: &Delivery) -> String {
         .await
     {
         Ok(event) => printable(event.event_type.as_deref().unwrap_or("no type")),
-        Err(_) => "deleted".to_owned(),
+        Err(error) if error.is_exit(Exit::NotFound) => "deleted".to_owned(),
+        Err(_) => "type unknown".to_owned(),
     };
     format!("{event_type}, received {}", time(delivery.received_at))
 }

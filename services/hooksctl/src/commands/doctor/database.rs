@@ -315,7 +315,7 @@ async fn check_listen(
     };
 
     let payload = format!("!doctor-{}", uuid::Uuid::new_v4().simple());
-    match notify_round_trip(&target, "hooksctl doctor", &payload, NOTIFICATION_TIMEOUT).await {
+    match notify_round_trip(&target, &payload, NOTIFICATION_TIMEOUT).await {
         Ok(elapsed) => {
             let took = duration(elapsed.as_secs_f64());
             let detail = format!("a notification comes back in {took}");

@@ -13,11 +13,10 @@ use tokio::time::timeout;
 /// connection, and then the notification arrives anyway. The error says which step failed.
 pub(crate) async fn notify_round_trip(
     target: &DatabaseTarget,
-    application_name: &'static str,
     payload: &str,
     limit: Duration,
 ) -> Result<Duration, StoreError> {
-    let options = ConnectionOptions::service(application_name);
+    let options = ConnectionOptions::service("hooksctl doctor");
     let (_listener, mut notifications) = connect_and_listen(target, &options).await?;
     let notifier = connect(target, &options).await?;
 

@@ -4,7 +4,7 @@
 use super::check_result::CheckResult;
 use super::report::DoctorReport;
 use crate::client::Endpoint;
-use crate::client::stream::{Comment, ConnectionEnd, StreamConnection, StreamPart};
+use crate::client::stream::{Comment, ConnectionEnd, StreamConnection, StreamItem};
 use crate::error::{Exit, ExitExt as _, first_line};
 use crate::output::{duration, note};
 use anyhow::Result;
@@ -14,10 +14,6 @@ use tokio::time::timeout;
 
 /// How much later than expected an event or a keepalive may arrive, to allow for the network.
 const GRACE: Duration = Duration::from_secs(3);
-/// A connection's silence limit, measured in keepalive intervals. It must match
-/// `MAX_SILENT_INTERVALS` in `client/stream/connection.rs`, because this check derives the interval
-/// from the limit.
-const KEEPALIVES_PER_SILENCE: f64 = 2.5;
 
 /// Opens the stream of a source, and reports whether a proxy delays it.
 pub(crate) async fn examine(
@@ -66,7 +62,7 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
         return Ok(CheckResult::good("stream", brief.clone()).brief(brief));
     }
 
-    let keepalive_interval = link.silence().div_f64(KEEPALIVES_PER_SILENCE);
+    let keepalive_interval = link.keepalive_interval;
     let limit = keepalive_interval + GRACE;
     note(&format!(
         "waiting for an event or a keepalive of `{source}`, up to {} s",
@@ -124,18 +120,15 @@ async fn watch(endpoint: &Endpoint, source: &str, report: &DoctorReport) -> Resu
 async fn next_new_event(link: &mut StreamConnection) -> Result<Option<i64>, ConnectionEnd> {
     loop {
         match link.next().await? {
-            StreamPart::Message(message) if message.moves_cursor => {
+            StreamItem::Message(message) if message.moves_cursor => {
                 return Ok(Some(message.sequence));
             }
-            StreamPart::Unreadable {
+            StreamItem::Unreadable {
                 sequence: Some(sequence),
                 ..
             } => return Ok(Some(sequence)),
-            StreamPart::Comment(Comment::Keepalive) => return Ok(None),
-            StreamPart::Message(_)
-            | StreamPart::Comment(_)
-            | StreamPart::Filtered { .. }
-            | StreamPart::Unreadable { .. } => {}
+            StreamItem::Comment(Comment::Keepalive) => return Ok(None),
+            _ => {}
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::plan::{
     COLUMNS, cells, describe_event_count, describe_rejected_count, summarize_scan, whole_plan,
 };
-use crate::args::event_name::EventName;
+use crate::args::event_name;
 use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::read_containing;
 use crate::args::{Global, Where};
@@ -140,8 +140,7 @@ fn question(plan: &ErasurePlan) -> String {
 fn query(args: &Args) -> Result<ErasureQuery> {
     let mut events = Vec::new();
     for text in &args.events {
-        let EventName { source, sequence } = text.parse()?;
-        let event = EventKey { source, sequence };
+        let event = event_name::parse(text)?;
         if !events.contains(&event) {
             events.push(event);
         }

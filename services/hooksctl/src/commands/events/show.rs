@@ -1,7 +1,7 @@
 //! `hooksctl events show`: prints one event.
 
 use crate::args::Global;
-use crate::args::event_name::EventName;
+use crate::args::event_name;
 use crate::client::Endpoint;
 use crate::client::stream::{Message, MessageBody};
 use crate::error::CommandError;
@@ -15,6 +15,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_filter::BodyFormat;
+use hooks_inspector_api::erasure::EventKey;
 use hooks_subscribe_api::{EventDetail, ListQuery};
 use hooks_verify::Header;
 use serde_json::Value;
@@ -60,15 +61,15 @@ pub(crate) async fn run(global: &Global, args: ShowArgs) -> Result<()> {
 }
 
 /// Reads `demo/2` as the name of an event, and looks up anything else as a provider's id.
-async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
-    if let Ok(name) = args.event.parse() {
+async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventKey> {
+    if let Ok(name) = event_name::parse(&args.event) {
         return Ok(name);
     }
 
     let mut found = with_provider_id(endpoint, &args.event).await?;
     let id = printable(&args.event);
     if found.len() > 1 {
-        let names: Vec<String> = found.iter().map(EventName::to_string).collect();
+        let names: Vec<String> = found.iter().map(EventKey::to_string).collect();
         let message = format!(
             "several sources have an event with the id `{id}`, so name one of these: {}",
             names.join(", ")
@@ -83,7 +84,7 @@ async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
     // `demo` and `demo/x` are more likely a mistyped name than an id.
     let sources = endpoint.searched_sources().await?;
     if args.event.contains('/') || sources.contains(&args.event) {
-        return Ok(args.event.parse()?);
+        return Ok(event_name::parse(&args.event)?);
     }
 
     let message = format!(
@@ -94,7 +95,7 @@ async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventName> {
 }
 
 /// The newest event with this id in each source that has one.
-async fn with_provider_id(endpoint: &Endpoint, id: &str) -> Result<Vec<EventName>> {
+async fn with_provider_id(endpoint: &Endpoint, id: &str) -> Result<Vec<EventKey>> {
     let query = ListQuery {
         provider_id: Some(id.to_owned()),
         ..ListQuery::default()
@@ -103,7 +104,7 @@ async fn with_provider_id(endpoint: &Endpoint, id: &str) -> Result<Vec<EventName
     let mut found = Vec::new();
     for source in endpoint.searched_sources().await? {
         if let Some(sequence) = endpoint.first(&source, query.clone()).await? {
-            found.push(EventName { source, sequence });
+            found.push(EventKey { source, sequence });
         }
     }
     Ok(found)
@@ -111,9 +112,9 @@ async fn with_provider_id(endpoint: &Endpoint, id: &str) -> Result<Vec<EventName
 
 async fn show_text(
     endpoint: &Endpoint,
-    event: &EventName,
+    event: &EventKey,
     message: &Message,
-    detail: &EventDetail,
+    detail: &EventDetail<'_>,
 ) -> Result<()> {
     let paint = Paint::stdout();
     let event_type = printable(message.event_type.as_deref().unwrap_or("(no type)"));
@@ -139,7 +140,7 @@ async fn show_text(
     Ok(())
 }
 
-fn print_facts(event: &EventName, message: &Message, detail: &EventDetail) -> Result<()> {
+fn print_facts(event: &EventKey, message: &Message, detail: &EventDetail<'_>) -> Result<()> {
     let EventDetail {
         event: stored,
         duplicates,
@@ -167,7 +168,7 @@ fn print_facts(event: &EventName, message: &Message, detail: &EventDetail) -> Re
 }
 
 /// Says for which subscriptions a newer event has replaced this one: `Replaced by cms/57 for site`.
-fn replacements(source: &str, detail: &EventDetail) -> String {
+fn replacements(source: &str, detail: &EventDetail<'_>) -> String {
     let mut texts = Vec::new();
     for delivery in &detail.deliveries {
         if let Some(sequence) = delivery.replaced_by {

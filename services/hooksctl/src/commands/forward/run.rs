@@ -521,8 +521,11 @@ impl ForwardRun {
                         .unreachable_since
                         .get_or_insert_with(SleepAwareInstant::now);
                     let sent_again = self.wait_for_target(message, queue, probe_failed).await?;
+
+                    // An application that has just started often fails at first, so the outage must
+                    // not use up the time for retries.
+                    started = Instant::now();
                     if probe_failed {
-                        started = Instant::now();
                         number = 1;
                         is_retry = true;
                     }

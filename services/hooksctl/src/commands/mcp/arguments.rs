@@ -1,9 +1,10 @@
 //! Arguments that several tools share. Agents read the doc comments of these types in the tools'
 //! schemas.
 
-use crate::args::event_name::EventName;
+use crate::args::event_name;
 use hooks_core::FieldError;
 use hooks_filter::EventSearch;
+use hooks_inspector_api::erasure::EventKey;
 use rmcp::handler::server::common::schema_for_type;
 use rmcp::model::JsonObject;
 use rmcp::schemars::{self, JsonSchema};
@@ -104,15 +105,13 @@ impl TryFrom<String> for Source {
 #[derive(Debug, Deserialize, JsonSchema, derive_more::Deref)]
 #[serde(try_from = "String")]
 #[schemars(inline, with = "String")]
-pub struct EventArgument(EventName);
+pub struct EventArgument(EventKey);
 
 impl TryFrom<String> for EventArgument {
     type Error = FieldError;
 
     fn try_from(text: String) -> Result<Self, FieldError> {
-        let name = text
-            .parse::<EventName>()
-            .map_err(|error| error.to_string())?;
+        let name = event_name::parse(&text).map_err(|error| error.to_string())?;
         Source::try_from(name.source.clone())?;
         Ok(Self(name))
     }

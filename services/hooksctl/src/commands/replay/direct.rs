@@ -63,7 +63,7 @@ pub(crate) async fn run(
         delivered: 0,
         cancelled: 0,
         not_accepted: Ranges::default(),
-        current: None,
+        unfinished_from: None,
         signature: None,
     };
 
@@ -109,8 +109,8 @@ struct UrlReplay {
     delivered: u64,
     cancelled: u64,
     not_accepted: Ranges,
-    /// The event that is being sent.
-    current: Option<i64>,
+    /// Where to continue if the replay stops now. `None` before the first event and after the last.
+    unfinished_from: Option<i64>,
     /// How the suggested `replay` command should sign, if an undelivered event may need a fresh
     /// signature.
     signature: Option<FreshSignature>,
@@ -127,6 +127,7 @@ impl UrlReplay {
         for query in scope.queries(filter) {
             has_events |= self.send_matching(source, &query).await?;
         }
+        self.unfinished_from = None;
 
         if has_events {
             return Ok(());
@@ -158,7 +159,7 @@ impl UrlReplay {
     async fn send(&mut self, message: &Message) -> Result<()> {
         let sequence = message.sequence;
         let event = format!("{}/{sequence}", message.source);
-        self.current = Some(sequence);
+        self.unfinished_from = Some(sequence);
         let body = self.endpoint.body(message).await?;
 
         let is_replay = true;
@@ -183,7 +184,7 @@ impl UrlReplay {
             let stopped = format!("{event} was not accepted; stopped (--exit-on-error)");
             return Err(CommandError::failed(stopped).into());
         }
-        self.current = None;
+        self.unfinished_from = Some(sequence + 1);
         Ok(())
     }
 
@@ -205,10 +206,10 @@ impl UrlReplay {
         }
 
         let mut remaining = self.not_accepted;
-        if let Some(current) = self.current
+        if let Some(first) = self.unfinished_from
             && let ReplayScope::Events(events) = scope
         {
-            for range in events.starting_at(current) {
+            for range in events.starting_at(first) {
                 remaining.push(range);
             }
         }

@@ -10,6 +10,7 @@ mod relayed;
 use crate::args::period::{Period, PeriodBounds};
 use crate::args::state;
 use crate::args::{Global, SendOptions, Where};
+use crate::client::range_query;
 use crate::error::CommandError;
 use crate::output::{Hint, printable, quoted};
 use crate::ranges::Ranges;
@@ -17,7 +18,6 @@ use anyhow::Result;
 use hooks_filter::Filter;
 use hooks_inspector_api::events::EventState;
 use hooks_subscribe_api::{ListQuery, Order};
-use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 /// Send stored events again
@@ -289,15 +289,6 @@ impl ReplayScope {
                 None => format!("{source} has received nothing within that time"),
             },
         }
-    }
-}
-
-fn range_query(range: &RangeInclusive<i64>) -> ListQuery {
-    ListQuery {
-        after: Some(range.start() - 1),
-        before: range.end().checked_add(1),
-        order: Some(Order::OldestFirst),
-        ..ListQuery::default()
     }
 }
 

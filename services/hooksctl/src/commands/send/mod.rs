@@ -3,7 +3,7 @@
 mod direct;
 mod sample;
 
-use crate::args::{Global, SendOptions, read_data, value};
+use crate::args::{ConfigFile, Global, SendOptions, read_data, value};
 use crate::client::definition::{self, Definition, DefinitionOrigin};
 use crate::client::receiver::{TargetClient, TargetResponse, TargetUrl, Trust};
 use crate::client::{Endpoint, no_response, signing};
@@ -86,15 +86,8 @@ pub struct Args {
     /// File with the secret; - for standard input
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Configuration file
-    #[arg(
-        long,
-        env = "HOOKS_CONFIG",
-        hide_env = true,
-        default_value = "hooks.yaml",
-        value_name = "FILE"
-    )]
-    config: PathBuf,
+    #[command(flatten)]
+    config: ConfigFile,
     #[command(flatten)]
     sending: SendOptions,
 }
@@ -243,7 +236,8 @@ fn post_request(target: &TargetUrl, headers: &BTreeMap<String, String>, body: Ve
 
 /// Finds the source's definition, with the secret to sign with.
 async fn find_definition(global: &Global, args: &Args) -> Result<Definition> {
-    let Args { config, source, .. } = args;
+    let config = &args.config.path;
+    let source = &args.source;
     let Some(file) = &args.secret_file else {
         let alternative = hooksctl!("send {source} --secret-file FILE");
         return Definition::find(config, source)

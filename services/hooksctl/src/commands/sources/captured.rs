@@ -91,9 +91,7 @@ pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> R
 
 /// Connects to the database, and checks that it has this build's schema.
 pub(crate) async fn connection() -> Result<Connection> {
-    let connection = database::connect(ConnectionOptions::service("hooksctl sources")).await?;
-    database::expect_schema(&connection).await?;
-    Ok(connection)
+    database::connect_checked(ConnectionOptions::service("hooksctl sources")).await
 }
 
 fn none_captured(source: &str) -> CommandError {

@@ -9,7 +9,6 @@ use crate::output::confirm::{confirm, prompt};
 use crate::output::fields::time;
 use crate::output::{Hint, counted, hooksctl, note, printable};
 use anyhow::{Context as _, Result};
-use hooks_core::ExposeSecret as _;
 use hooks_core::config::parse_duration;
 use hooks_inspector_api::push::BulkCancel;
 use hooks_inspector_api::sources::{
@@ -129,13 +128,8 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         );
     }
 
-    let secret = args
-        .secret_file
-        .as_deref()
-        .map(value::secret_file)
-        .transpose()?;
     let change = SourceChange {
-        secret: secret.map(|secret| secret.expose_secret().to_owned()),
+        secret: value::optional_secret(args.secret_file.as_deref())?,
         settings,
     };
 
@@ -248,9 +242,18 @@ pub(crate) async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<(
 
 /// Shows how many events are undelivered, and so may be forged if the old secret has leaked.
 /// Returns whether to cancel them. Without a terminal the answer defaults to no instead of being an
-/// error, because an unanswered question must not keep a leaked secret valid.
+/// error, because an unanswered question must not keep a leaked secret valid. Neither must a count
+/// that fails.
 async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<bool> {
-    let count = cancel_undelivered(inspector, &args.name, CancelMode::CountOnly).await?;
+    let count = match cancel_undelivered(inspector, &args.name, CancelMode::CountOnly).await {
+        Ok(count) => count,
+        Err(error) => {
+            note(&format!(
+                "warning: cannot count the undelivered events, which may be forged: {error}"
+            ));
+            return Ok(args.cancel_undelivered);
+        }
+    };
     if count == 0 {
         return Ok(args.cancel_undelivered);
     }

@@ -1,6 +1,6 @@
 //! `hooksctl sources check`: shows what each source checks and what it does not protect.
 
-use crate::args::Global;
+use crate::args::{ConfigFile, Global};
 use crate::client::definition::{Definition, DefinitionOrigin};
 use crate::client::signing;
 use crate::database::sources::{default_config, needs_secret, verification, with_secrets};
@@ -18,6 +18,7 @@ use hooks_verify::{
     Ack, DuplicatePolicy, Reason, SchemeSummary, Setup, Verifier, VerifierSettings, credentials,
     preset, public_address, stale_after,
 };
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -36,15 +37,8 @@ const LABEL_WIDTH: usize = 15;
 /// secret.
 #[derive(Debug, clap::Args)]
 pub struct CheckArgs {
-    /// Configuration file
-    #[arg(
-        long,
-        env = "HOOKS_CONFIG",
-        default_value = "hooks.yaml",
-        value_name = "FILE",
-        hide_env = true
-    )]
-    config: PathBuf,
+    #[command(flatten)]
+    config: ConfigFile,
     /// Show only this source
     ///
     /// The path of a file is the same as --config.
@@ -70,7 +64,7 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
     let name = args.source_name();
     let path = match &args.source {
         Some(file) if name.is_none() => file,
-        _ => &args.config,
+        _ => &args.config.path,
     };
 
     let config = match name {
@@ -319,20 +313,6 @@ fn as_json(
     methods: &[VerificationMethod],
     facts: &SourceFacts,
 ) -> Value {
-    let methods: Vec<Value> = methods
-        .iter()
-        .map(|method| {
-            json!({
-                "checked": method.checked,
-                "unprotected": method.unprotected,
-                "dedupe_id": method.id,
-                "dedupe_event_type": method.id_event_type,
-                "duplicates": method.duplicates,
-                "handshakes": method.handshakes,
-            })
-        })
-        .collect();
-
     json!({
         "name": source.name,
         "preset": verifier.preset(),
@@ -350,11 +330,12 @@ fn as_json(
 }
 
 /// Describes for the user one of the methods by which a source verifies requests.
+#[derive(Serialize)]
 struct VerificationMethod {
     checked: String,
     unprotected: Vec<String>,
-    id: Vec<String>,
-    id_event_type: Vec<String>,
+    dedupe_id: Vec<String>,
+    dedupe_event_type: Vec<String>,
     duplicates: String,
     handshakes: Vec<String>,
 }
@@ -374,8 +355,8 @@ impl VerificationMethod {
                 }
                 None => method.description,
             },
-            id: method.id,
-            id_event_type: method.id_event_type,
+            dedupe_id: method.id,
+            dedupe_event_type: method.id_event_type,
             handshakes: method.handshakes.into_iter().map(str::to_owned).collect(),
         }
     }

@@ -9,17 +9,14 @@ mod report;
 mod settings;
 
 use crate::args::Global;
-use crate::database;
-use crate::database::sources::{SourceSummary, summaries};
 use crate::output::fields::{List, facts, json_line, optional, time};
 use crate::output::problems::{Adviser, ProblemsBySubject, WithProblems};
 use crate::output::wording::describe_remaining_subscriptions;
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, role};
-use anyhow::{Result, ensure};
-use hooks_core::config::{self, SYSTEM_SOURCE, Service};
-use hooks_inspector_api::problems::{Problem, ProblemQuery, Severity};
-use hooks_inspector_api::sources::{ManagedBy, SourceStatus};
-use std::path::PathBuf;
+use anyhow::Result;
+use hooks_core::config::SYSTEM_SOURCE;
+use hooks_inspector_api::problems::{ProblemQuery, Severity};
+use hooks_inspector_api::sources::{ManagedBy, Source, SourceStatus};
 
 /// Add and check sources, explain rejected requests
 #[derive(Debug, clap::Subcommand)]
@@ -27,9 +24,8 @@ pub enum Command {
     Add(change::AddArgs),
     /// List sources with their status and newest event
     ///
-    /// Talks to the database if HOOKS_DATABASE_URL is set, otherwise to the inspector. Problems
-    /// always come from the inspector.
-    List(ListArgs),
+    /// Talks to the inspector.
+    List,
     /// Show the status, URL and settings of a source
     ///
     /// Talks to the inspector.
@@ -52,24 +48,9 @@ pub enum Command {
     ShowSecret(captured::SourceArg),
 }
 
-#[derive(Debug, clap::Args)]
-pub struct ListArgs {
-    /// Configuration file
-    ///
-    /// Sources that it does not contain are marked.
-    #[arg(
-        long,
-        env = "HOOKS_CONFIG",
-        default_value = "hooks.yaml",
-        value_name = "FILE",
-        hide_env = true
-    )]
-    config: PathBuf,
-}
-
 pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
-        Command::List(args) => list(global, &args).await,
+        Command::List => list(global).await,
         Command::Show { name } => show(global, &name).await,
         Command::Add(args) => change::add(global, args).await,
         Command::Update(args) => change::update(global, args).await,
@@ -82,43 +63,19 @@ pub(crate) async fn run(global: &Global, command: Command) -> Result<()> {
     }
 }
 
-async fn list(global: &Global, args: &ListArgs) -> Result<()> {
-    let mut list = List::new(global.json, &COLUMNS);
-    let is_empty = if database::url().is_some() {
-        let config = config::load(&args.config, Service::HooksctlWithoutSecrets).ok();
-        let sources = summaries(&captured::connection().await?, config.as_ref()).await?;
-        let health = ProblemsBySubject::group_and_warn(problems_of_all_sources(global).await);
+async fn list(global: &Global) -> Result<()> {
+    let inspector = global.inspector()?;
+    let sources = inspector.sources().await?;
+    let health =
+        ProblemsBySubject::group_and_warn(inspector.problems(&ProblemQuery::default()).await);
 
-        let mut rows = Vec::new();
-        for source in &sources {
-            let mut row = health.of_source(&source.name, source);
-            // The local hooks.yaml turns managed sources off. The inspector may not have read that
-            // file, so its problems for this source may not apply.
-            if source.status == Some(SourceStatus::Deleted) && source.status_reason.is_some() {
-                row.problems = None;
-            }
-            rows.push(row);
-        }
-        list.print(&rows, cells)?;
-        sources.is_empty()
-    } else {
-        let inspector = global.inspector()?;
-        let sources = inspector.sources().await?;
-        let health =
-            ProblemsBySubject::group_and_warn(inspector.problems(&ProblemQuery::default()).await);
+    let rows: Vec<_> = sources
+        .iter()
+        .map(|source| health.of_source(&source.name, source))
+        .collect();
+    List::new(global.json, &COLUMNS).print(&rows, cells)?;
 
-        let rows: Vec<_> = sources
-            .iter()
-            .map(|source| health.of_source(&source.name, source))
-            .collect();
-        list.print(&rows, |row| {
-            let summary = SourceSummary::from(row.subject);
-            cells(&health.of_source(&summary.name, &summary))
-        })?;
-        sources.is_empty()
-    };
-
-    if is_empty && !global.json {
+    if sources.is_empty() && !global.json {
         if role::may_be_admin() {
             let add = hooksctl!("sources add NAME --verifier PRESET");
             note(&format!("No sources yet. Add one with `{add}`."));
@@ -127,21 +84,6 @@ async fn list(global: &Global, args: &ListArgs) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Reads the problems of all sources, and fails if the token may see only some.
-///
-/// The database lists every source, so the sources that the token cannot see would look healthy.
-async fn problems_of_all_sources(global: &Global) -> Result<Vec<Problem>> {
-    let problems = global
-        .inspector()?
-        .problems(&ProblemQuery::default())
-        .await?;
-    ensure!(
-        role::may_be_admin(),
-        "only administrators see those of all sources"
-    );
-    Ok(problems)
 }
 
 async fn show(global: &Global, name: &str) -> Result<()> {
@@ -153,16 +95,15 @@ async fn show(global: &Global, name: &str) -> Result<()> {
         subscription: None,
     };
     let health = ProblemsBySubject::group_and_warn(inspector.problems(&query).await);
+    let checked = health.of_source(name, &source);
     if global.json {
-        return json_line(&health.of_source(name, &source));
+        return json_line(&checked);
     }
 
-    let summary = SourceSummary::from(&source);
-    let checked = health.of_source(name, &summary);
     let name = printable(&source.name);
     let status = match checked.most_urgent() {
         Some(_) => status(&checked),
-        None => format!("{} {}", status(&checked), remark(&summary)),
+        None => format!("{} {}", status(&checked), remark(&source)),
     };
     let old_secret_until = source.previous_secret_expires_at.map(time);
     let last_event = source
@@ -179,7 +120,7 @@ async fn show(global: &Global, name: &str) -> Result<()> {
         ("Name", name),
         ("Status", status.trim_end().to_owned()),
         ("URL", optional(source.url.as_deref())),
-        ("Managed by", managed_by(&summary)),
+        ("Managed by", managed_by(&source)),
         ("Verifier", optional(source.verifier.as_deref())),
         ("Settings", printable(&settings.join(" "))),
         ("Old secret until", old_secret_until.unwrap_or_default()),
@@ -208,7 +149,7 @@ const COLUMNS: [Column; 7] = [
     Column::left(""),
 ];
 
-fn cells(row: &WithProblems<'_, SourceSummary>) -> Vec<String> {
+fn cells(row: &WithProblems<'_, Source>) -> Vec<String> {
     let source = row.subject;
     let paint = Paint::stdout();
     let name = printable(&source.name);
@@ -234,7 +175,7 @@ fn cells(row: &WithProblems<'_, SourceSummary>) -> Vec<String> {
 }
 
 /// Returns the label of the source's most urgent problem, or else its stored state.
-fn status(row: &WithProblems<'_, SourceSummary>) -> String {
+fn status(row: &WithProblems<'_, Source>) -> String {
     if let Some(problem) = row.most_urgent() {
         let colour = match problem.severity {
             Severity::Error => Colour::Bad,
@@ -246,19 +187,18 @@ fn status(row: &WithProblems<'_, SourceSummary>) -> String {
 
     let source = row.subject;
     let (colour, status) = match source.status {
-        Some(SourceStatus::Active) if source.paused => (Colour::Faint, "paused"),
-        Some(SourceStatus::Active) if row.problems.is_none() => (Colour::Faint, "active?"),
-        Some(SourceStatus::Active) => (Colour::Good, "active"),
-        Some(SourceStatus::NeedsSecret) => (Colour::Warning, "needs a secret"),
-        Some(SourceStatus::Invalid) => (Colour::Bad, "invalid"),
-        Some(SourceStatus::Deleted) => (Colour::Faint, "deleted"),
-        None => (Colour::Faint, "unknown"),
+        SourceStatus::Active if source.paused => (Colour::Faint, "paused"),
+        SourceStatus::Active if row.problems.is_none() => (Colour::Faint, "active?"),
+        SourceStatus::Active => (Colour::Good, "active"),
+        SourceStatus::NeedsSecret => (Colour::Warning, "needs a secret"),
+        SourceStatus::Invalid => (Colour::Bad, "invalid"),
+        SourceStatus::Deleted => (Colour::Faint, "deleted"),
     };
 
     Paint::stdout().paint(colour, status)
 }
 
-fn managed_by(source: &SourceSummary) -> String {
+fn managed_by(source: &Source) -> String {
     if source.name == SYSTEM_SOURCE {
         "built in".to_owned()
     } else {
@@ -268,7 +208,7 @@ fn managed_by(source: &SourceSummary) -> String {
 
 /// Returns a remark on the status of a source for which the inspector lists no problem, such as
 /// "(not in hooks.yaml)". The remark is usually empty.
-fn remark(source: &SourceSummary) -> String {
+fn remark(source: &Source) -> String {
     if let Some(verdict) = &source.rejecting {
         return format!("rejecting: {}", printable(verdict).replace('_', " "));
     }
@@ -279,7 +219,7 @@ fn remark(source: &SourceSummary) -> String {
     if let Some(reason) = &source.status_reason {
         return printable(reason);
     }
-    if source.status != Some(SourceStatus::Deleted) {
+    if source.status != SourceStatus::Deleted {
         return String::new();
     }
 

@@ -13,7 +13,6 @@ use crate::output::delivery::filter_text;
 use crate::output::fields::{json_line, warn_about};
 use crate::output::{counted, done, hooksctl, line, note, printable, quoted, step};
 use anyhow::Result;
-use hooks_core::ExposeSecret as _;
 use hooks_core::Timestamp;
 use hooks_core::config::parse_duration;
 use hooks_core::event::delivery::SubscriptionId;
@@ -81,13 +80,8 @@ pub struct GivenSecret {
 }
 
 impl GivenSecret {
-    fn read(&self) -> Result<Option<String>> {
-        let Some(path) = &self.secret_file else {
-            return Ok(None);
-        };
-
-        let secret = value::secret_file(path)?;
-        Ok(Some(secret.expose_secret().to_owned()))
+    fn read(&self) -> Result<Option<String>, CommandError> {
+        value::optional_secret(self.secret_file.as_deref())
     }
 }
 

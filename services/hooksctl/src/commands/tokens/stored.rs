@@ -17,9 +17,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 async fn open() -> Result<Connection> {
-    let connection = database::connect(ConnectionOptions::service("hooksctl tokens")).await?;
-    database::expect_schema(&connection).await?;
-    Ok(connection)
+    database::connect_checked(ConnectionOptions::service("hooksctl tokens")).await
 }
 
 /// Writes an audit entry. Its actor is the database role, because no user is signed in.

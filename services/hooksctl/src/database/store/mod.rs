@@ -77,7 +77,6 @@ hooks_core::statements! {
          order by service";
 
     pub PAUSE_SUBSCRIPTIONS = include_str!("pause_subscriptions.sql");
-    pub LIST_SOURCES = include_str!("list_sources.sql");
     pub OPEN_INCIDENTS = include_str!("open_incidents.sql");
     pub OLD_TRANSACTION = include_str!("old_transaction.sql");
     pub OLD_SLOTS = include_str!("old_slots.sql");

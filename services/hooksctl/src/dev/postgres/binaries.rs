@@ -2,6 +2,7 @@
 
 use super::builds::PackageManager;
 use crate::output::Hint;
+use crate::platform::path_variable;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -29,7 +30,7 @@ pub fn find(
         return Ok(binaries);
     }
 
-    if named_folder().is_none() {
+    if path_variable(VARIABLE).is_none() {
         let downloads: Vec<_> = download_folders
             .iter()
             .filter_map(|dir| probe(dir))
@@ -58,15 +59,8 @@ fn newest_usable(candidates: &[Binaries], required_major: Option<u32>) -> Option
         .cloned()
 }
 
-/// Returns the folder that the user has named in [`VARIABLE`].
-fn named_folder() -> Option<PathBuf> {
-    std::env::var_os(VARIABLE)
-        .filter(|dir| !dir.is_empty())
-        .map(PathBuf::from)
-}
-
 fn find_installations() -> Vec<Binaries> {
-    if let Some(dir) = named_folder() {
+    if let Some(dir) = path_variable(VARIABLE) {
         return probe(&dir).into_iter().collect();
     }
 
@@ -173,7 +167,7 @@ impl PostgresMissing {
     /// Whether downloading this version helps. It does not if the user has set [`VARIABLE`], or if
     /// the existing data needs another version.
     pub fn is_solved_by(&self, major: u32) -> bool {
-        named_folder().is_none()
+        path_variable(VARIABLE).is_none()
             && self
                 .required_major
                 .is_none_or(|required_major| required_major == major)
@@ -185,7 +179,7 @@ impl PostgresMissing {
             Some(major) => format!("PostgreSQL {major}, which created the data in this folder,"),
             None => format!("PostgreSQL {MIN_MAJOR_VERSION} or later"),
         };
-        let search = match named_folder() {
+        let search = match path_variable(VARIABLE) {
             Some(dir) => format!(
                 "{VARIABLE}={} has no `postgres` and `initdb` of it",
                 dir.display()

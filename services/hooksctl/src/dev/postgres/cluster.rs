@@ -10,7 +10,7 @@ use super::postmaster::Postmaster;
 use super::{account, binaries};
 use crate::dev::console::Console;
 use crate::dev::secrets::{Passwords, SUPERUSER};
-use crate::durable;
+use crate::durable::{self, Access};
 use crate::error::CommandError;
 use crate::process::{is_alive, program_name, signal};
 use anyhow::{Context, Result, bail};
@@ -20,7 +20,6 @@ use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect};
 use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 use std::fs::OpenOptions;
-use std::io::Write;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::OpenOptionsExt;
@@ -221,7 +220,8 @@ impl Cluster {
             .get(SUPERUSER)
             .context("there is no password for the superuser")?;
         let password_file = self.home.base().join("pg.password");
-        self.write_private(&password_file, password.expose_secret())
+        durable::write(&password_file, password.expose_secret(), Access::Private)
+            .and_then(|()| set_owner(&password_file, self.account))
             .with_context(|| format!("{} cannot be written", password_file.display()))?;
 
         let mut initdb = self.command(binaries, "initdb", self.home.base());
@@ -258,18 +258,6 @@ impl Cluster {
         // `initdb` has synced the contents.
         durable::rename(&new_data, &self.home.data())
             .context("the new database cannot be put in its place")
-    }
-
-    /// Writes a file that only the server's account can read.
-    fn write_private(&self, path: &Path, text: &str) -> std::io::Result<()> {
-        let _ = std::fs::remove_file(path);
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(path)?;
-        file.write_all(text.as_bytes())?;
-        set_owner(path, self.account)
     }
 
     /// Starts the server. If another program has taken the port in the meantime, tries another

@@ -1,5 +1,6 @@
 //! What the terminal can show, whether redirected output is changed, and which job gets the input.
 
+use crate::platform::non_empty_variable;
 use console::Term;
 use std::io::{Error, ErrorKind};
 use std::os::fd::RawFd;
@@ -11,10 +12,9 @@ pub fn enable_colours(_terminal: &Term) -> bool {
 
 /// Whether output may contain more than ASCII. The locale decides.
 pub fn supports_unicode() -> bool {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let locale = ["LC_ALL", "LC_CTYPE", "LANG"]
         .into_iter()
-        .find_map(variable)
+        .find_map(non_empty_variable)
         .unwrap_or_default()
         .to_ascii_lowercase();
     locale.contains("utf-8") || locale.contains("utf8")

@@ -217,10 +217,11 @@ pub fn clean_scopes(lists: &[String]) -> Result<Vec<String>, FieldError> {
         if !scopes.iter().any(|known| known == scope) {
             scopes.push(scope.to_owned());
         }
-    }
 
-    if scopes.len() > MAX_SCOPES {
-        return Err(format!("at most {MAX_SCOPES}").into());
+        // Stop at once, because the search for duplicates takes quadratic time.
+        if scopes.len() > MAX_SCOPES {
+            return Err(format!("at most {MAX_SCOPES}").into());
+        }
     }
     Ok(scopes)
 }
@@ -271,5 +272,15 @@ mod tests {
         assert_eq!(clean_scopes(&lists).expect("scopes"), ["a", "b"]);
         assert!(clean_scopes(&["a b".to_owned()]).is_err());
         assert!(clean_scopes(&["<script>".to_owned()]).is_err());
+    }
+
+    #[test]
+    fn scopes_beyond_the_limit_are_not_read() {
+        let mut lists: Vec<String> = (0..MAX_SCOPES).map(|n| n.to_string()).collect();
+        assert!(clean_scopes(&lists).is_ok());
+
+        lists.push("one-more, not a name".to_owned());
+        let error = clean_scopes(&lists).expect_err("too many");
+        assert_eq!(error.message, "at most 200");
     }
 }

@@ -185,17 +185,17 @@ async fn queue_events(
         matches,
         key_hashes
     });
-    let rows = db.rows(query).await?;
+    let ids = db.column(query).await?;
 
     // If the subscription keeps an order, the statement skips events after its cursor. That is
     // harmless for a matching event, which is sent anyway, but an excluded one would never be.
-    if rows.len() < events.len() && matches.contains(&false) {
+    if ids.len() < events.len() && matches.contains(&false) {
         let message = "an excluded event would overtake earlier events; replay \
                        again when the subscription has caught up";
         return Err(FieldError::new("ignore_filter", message).into());
     }
 
-    Ok(rows.iter().map(|row| row.get("id")).collect())
+    Ok(ids)
 }
 
 fn audit_entry(source: &str, result: &SubscriptionBatch) -> AuditEntry {

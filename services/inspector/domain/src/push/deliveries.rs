@@ -383,8 +383,7 @@ impl SubscriptionRetry<'_> {
             error_key,
             excluded_keys
         });
-        let rows = self.db.rows(query).await?;
-        Ok(rows.iter().map(|row| row.get("id")).collect())
+        Ok(self.db.column(query).await?)
     }
 
     /// Locks the subscription, checks the actor's rights and renews the hold. Each batch's
@@ -632,34 +631,12 @@ pub async fn cancel(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<(
     .await
 }
 
-/// Cancels pending deliveries in batches, each with its audit row. Returns their number.
+/// Cancels pending or failed deliveries in batches, each with its audit row. Returns their number.
 ///
 /// # Errors
 /// If the subscription does not exist, or the actor lacks the rights. Earlier batches stay
 /// committed.
-pub async fn cancel_pending(
-    db: &Connection,
-    actor: &Actor,
-    scope: CancelScope<'_>,
-    batch_size: i64,
-) -> Result<i64, OperatorError> {
-    cancel_in_batches(db, actor, scope, DeliveryState::Pending, batch_size).await
-}
-
-/// Cancels failed deliveries, so that nobody retries them. Returns their number.
-///
-/// # Errors
-/// As [`cancel_pending`].
-pub async fn cancel_failed(
-    db: &Connection,
-    actor: &Actor,
-    scope: CancelScope<'_>,
-    batch_size: i64,
-) -> Result<i64, OperatorError> {
-    cancel_in_batches(db, actor, scope, DeliveryState::Failed, batch_size).await
-}
-
-async fn cancel_in_batches(
+pub async fn cancel_in_batches(
     db: &Connection,
     actor: &Actor,
     scope: CancelScope<'_>,
@@ -764,8 +741,8 @@ async fn cancel_batch(
 /// # Errors
 /// If a statement fails.
 pub async fn backlog(db: &Connection, subscription: &SubscriptionId) -> Result<i64, OperatorError> {
-    let row = db.row(query!(COUNT_BACKLOG { subscription })).await?;
-    Ok(row.map_or(0, |row| row.get("behind")))
+    let query = query!(COUNT_BACKLOG { subscription });
+    Ok(db.find_value(query).await?.unwrap_or(0))
 }
 
 /// Skips the events that [`backlog`] counts, so that they get no delivery. Returns their number.
@@ -808,11 +785,7 @@ pub async fn cancel_backlog(
 /// [`OperatorError::NoDelivery`] if the delivery does not exist.
 pub async fn is_excluded(db: &Connection, id: &DeliveryId) -> Result<bool, OperatorError> {
     let delivery = find(db, id).await?;
-    let recipient = db
-        .find(query!(RECIPIENT {
-            subscription_id: delivery.subscription_id
-        }))
-        .await?;
+    let recipient = Recipient::find_optional(db, &delivery.subscription_id).await?;
     delivery.is_excluded(db, recipient.as_ref()).await
 }
 
@@ -868,11 +841,7 @@ struct NewKeyHashes {
 impl NewKeyHashes {
     async fn of(db: &Connection, subscription: &SubscriptionId) -> Result<Self, OperatorError> {
         Ok(Self {
-            recipient: db
-                .find(query!(RECIPIENT {
-                    subscription_id: subscription
-                }))
-                .await?,
+            recipient: Recipient::find_optional(db, subscription).await?,
             hashes: BTreeMap::new(),
         })
     }

@@ -36,8 +36,7 @@ pub async fn replay_to_listeners(
     let target = only.and_then(|listener| listener.forward_target.as_deref());
 
     transaction(db, async {
-        let head = db.row(query!(LOCK_REPLAY_HEAD)).await?;
-        let number: i64 = head.map_or(1, |row| row.get("last_number"));
+        let number: i64 = db.find_value(query!(LOCK_REPLAY_HEAD)).await?.unwrap_or(1);
 
         let query = query!(INSERT_REPLAY_REQUEST {
             number,

@@ -30,11 +30,16 @@ pub struct Recipient {
 impl Recipient {
     /// Reads a subscription. Fails if it is deleted.
     pub(super) async fn find(db: &Connection, id: &SubscriptionId) -> Result<Self, OperatorError> {
-        db.find(query!(RECIPIENT {
-            subscription_id: id
-        }))
-        .await?
-        .ok_or_else(|| OperatorError::NoSubscription(id.clone()))
+        let recipient = Self::find_optional(db, id).await?;
+        recipient.ok_or_else(|| OperatorError::NoSubscription(id.clone()))
+    }
+
+    /// Reads a subscription. None if it is deleted.
+    pub(super) async fn find_optional(
+        db: &Connection,
+        subscription_id: &SubscriptionId,
+    ) -> Result<Option<Self>, OperatorError> {
+        Ok(db.find(query!(RECIPIENT { subscription_id })).await?)
     }
 
     /// Reads all subscriptions of a source that are not deleted.

@@ -5,7 +5,6 @@ use base64::engine::general_purpose::STANDARD;
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_push_api::SigningScheme;
 use hooks_verify::Signer;
-use rand::RngCore;
 use serde_json::Value;
 
 /// Returns the secret in the format of the signing scheme, or an error if it does not fit.
@@ -50,7 +49,6 @@ fn standard_secret(secret: &Secret) -> Option<Secret> {
 
 /// Creates a secret as the Standard Webhooks specification describes it: 32 random bytes.
 pub(super) fn mint_secret() -> Secret {
-    let mut bytes = [0u8; 32];
-    rand::rng().fill_bytes(&mut bytes);
+    let bytes: [u8; 32] = rand::random();
     Secret::from(format!("whsec_{}", STANDARD.encode(bytes)))
 }

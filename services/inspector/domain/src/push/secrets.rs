@@ -39,7 +39,7 @@ pub async fn rotate_secret(
 
     let secret = transaction(db, async {
         lock(db, id).await?;
-        let row = db.row(query!(SECRETS { id: Some(id) })).await?;
+        let row = db.row(query!(SECRETS { id })).await?;
         let row = row.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))?;
 
         let signing: SigningScheme = row.get("signing");

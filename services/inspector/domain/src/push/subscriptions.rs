@@ -201,8 +201,7 @@ pub async fn list(
 /// # Errors
 /// If a statement fails.
 pub async fn source_of(db: &Connection, name: &str) -> Result<Option<String>, OperatorError> {
-    let row = db.row(query!(SOURCE_OF { name })).await?;
-    Ok(row.map(|row| row.get("source")))
+    Ok(db.find_value(query!(SOURCE_OF { name })).await?)
 }
 
 /// Reads one subscription, even if it is deleted, without its encrypted settings.
@@ -459,7 +458,7 @@ async fn check_current_secret(
     id: &SubscriptionId,
     signing: &SigningScheme,
 ) -> Result<(), OperatorError> {
-    let Some(row) = db.row(query!(SECRETS { id: Some(id) })).await? else {
+    let Some(row) = db.row(query!(SECRETS { id })).await? else {
         return Ok(());
     };
 

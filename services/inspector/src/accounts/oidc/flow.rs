@@ -7,7 +7,8 @@ use super::provider::SignInSeed;
 use crate::accounts::session::{self, SignedIn};
 use crate::accounts::store::invites::InviteState;
 use crate::accounts::store::oidc::{PROVIDER_SUBJECT, PendingSignIn};
-use crate::accounts::{known_browser, password, random_text, rate_limit, signup, store};
+use crate::accounts::store::users::UserCredentials;
+use crate::accounts::{known_browser, password, random_text, rate_limit, signup, store, users};
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{RequestContext, set_cookie};
@@ -81,6 +82,7 @@ pub enum SignInPurpose<'a> {
     /// Connects the caller's account to the provider. They have confirmed their password.
     Connect {
         session_id: Uuid,
+        verified: &'a UserCredentials,
     },
 }
 
@@ -271,7 +273,12 @@ async fn new_request(
                 request.next_path = next.to_owned();
             }
         }
-        SignInPurpose::Connect { session_id } => {
+        SignInPurpose::Connect {
+            session_id,
+            verified,
+        } => {
+            // From here on, a reset of the password stops the sign-in by ending its session.
+            users::lock_verified(&db, verified).await?;
             request.session_id = Some(session_id);
             request.next_path = "/me".to_owned();
         }
@@ -338,8 +345,11 @@ async fn admit(
         ))?
     };
 
-    let user = store::users::get_active(db, user_id).await?;
-    let user = user.ok_or(Error::Forbidden("this account is deactivated"))?;
+    // With this lock, a sign-in with the old password cannot add a session after they are deleted.
+    let locked = store::users::lock_active(db, user_id).await?;
+    let Some(UserCredentials { user, .. }) = locked else {
+        return Err(Error::Forbidden("this account is deactivated"));
+    };
 
     // If the user's access had lapsed, this sign-in revives their tokens, but not their old
     // sessions and invites.
@@ -412,11 +422,14 @@ async fn session_user(
     db: &Connection,
     session_id: Uuid,
 ) -> Result<Uuid, Error> {
-    // Read the session again, because it may have ended while the provider was being asked.
-    let session = store::sessions::find(db, session_id).await?.ok_or(ENDED)?;
     if context.caller.session_id() != Some(session_id) {
         return Err(ENDED);
     }
+
+    // Read the session again, because it may have ended while the provider was being asked. Lock
+    // its user first, so that this sign-in cannot undo a reset of their password.
+    store::users::lock_active(db, context.user()?.id).await?;
+    let session = store::sessions::find(db, session_id).await?.ok_or(ENDED)?;
     Ok(session.user_id)
 }
 

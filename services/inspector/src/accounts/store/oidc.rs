@@ -149,8 +149,7 @@ pub(crate) async fn lock_user(
     subject: &str,
 ) -> Result<Option<Uuid>, StoreError> {
     let query = query!(LOCK_USER { issuer, subject });
-    let row = db.row(query).await?;
-    Ok(row.map(|row| row.try_get("id")).transpose()?)
+    Ok(db.find_value(query).await?)
 }
 
 /// Records that a user has signed in at the provider, and connects them to that identity.
@@ -175,8 +174,7 @@ pub(crate) async fn record_sign_in(
 
 /// The issuer to which a user is connected, if any.
 pub(crate) async fn issuer(db: &Connection, user: Uuid) -> Result<Option<String>, StoreError> {
-    let row = db.row(query!(ISSUER { user })).await?;
-    Ok(row.map(|row| row.try_get("oidc_issuer")).transpose()?)
+    Ok(db.find_value(query!(ISSUER { user })).await?)
 }
 
 /// Whether the user has no access until they sign in at the provider.
@@ -214,8 +212,7 @@ pub(crate) async fn unconnected_emails(
     db: &Connection,
     issuer: Option<&str>,
 ) -> Result<Vec<String>, StoreError> {
-    let rows = db.rows(query!(UNCONNECTED { issuer })).await?;
-    rows.iter().map(|row| Ok(row.try_get("email")?)).collect()
+    Ok(db.column(query!(UNCONNECTED { issuer })).await?)
 }
 
 /// The tokens in use that soon stop working, unless their owner signs in at the provider.

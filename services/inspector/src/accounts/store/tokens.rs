@@ -13,7 +13,7 @@ hooks_core::statements! {
         "select id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at,
              last_used_at,
              case when revoked_at is not null then 'revoked'
-                  when expires_at <= now() then 'expired' end as ended
+                  when expires_at <= now() then 'expired' end as end_reason
          from hooks_relay.tokens
          where secret_hash = $secret_hash";
 
@@ -107,8 +107,9 @@ pub(crate) async fn created_by(db: &Connection, user: Uuid) -> Result<Vec<Token>
 }
 
 /// A token that may have ended.
-#[derive(Debug)]
+#[derive(Debug, FromRow)]
 pub struct StoredToken {
+    #[from_row(flatten)]
     pub token: Token,
     /// `revoked` or `expired`, if it has ended.
     pub end_reason: Option<String>,
@@ -119,14 +120,7 @@ pub(crate) async fn find(
     db: &Connection,
     secret_hash: &[u8],
 ) -> Result<Option<StoredToken>, StoreError> {
-    let Some(row) = db.row(query!(FIND { secret_hash })).await? else {
-        return Ok(None);
-    };
-
-    Ok(Some(StoredToken {
-        token: Token::try_from_row(&row)?,
-        end_reason: row.try_get("ended")?,
-    }))
+    Ok(db.find(query!(FIND { secret_hash })).await?)
 }
 
 /// Records that the token is used, at most once per minute.

@@ -13,10 +13,19 @@ hooks_core::statements! {
         "select id, email, name, role, scopes, created_at, deactivated_at from hooks_relay.users
          where id = $id";
 
-    /// The user with the email address `$email`, ignoring case, and their password hash.
+    /// The user with the email address `$email`, ignoring case, and their credentials.
     BY_EMAIL =
-        "select id, email, name, role, scopes, created_at, deactivated_at, password_hash
+        "select id, email, name, role, scopes, created_at, deactivated_at, password_hash,
+             oidc_issuer
          from hooks_relay.users where lower(email) = lower($email)";
+
+    /// Locks the user `$id`, and returns them with their credentials. No row if they are
+    /// deactivated.
+    LOCK_ACTIVE =
+        "select id, email, name, role, scopes, created_at, deactivated_at, password_hash,
+             oidc_issuer
+         from hooks_relay.users where id = $id and deactivated_at is null
+         for no key update";
 
     /// Creates a user. Inserts nothing if the address is taken.
     CREATE =
@@ -94,12 +103,15 @@ pub(crate) async fn get_active(db: &Connection, id: Uuid) -> Result<Option<User>
     Ok(user.filter(|user| user.deactivated_at.is_none()))
 }
 
-/// A user with the hash of their password.
-#[derive(derive_more::Debug)]
+/// A user with the ways in which they can sign in.
+#[derive(derive_more::Debug, FromRow)]
 pub struct UserCredentials {
+    #[from_row(flatten)]
     pub user: User,
     #[debug(skip)]
     pub password_hash: String,
+    /// The issuer, if they use single sign-on.
+    pub oidc_issuer: Option<String>,
 }
 
 /// The user with this email address, ignoring case.
@@ -107,14 +119,17 @@ pub(crate) async fn by_email(
     db: &Connection,
     email: &str,
 ) -> Result<Option<UserCredentials>, StoreError> {
-    let Some(row) = db.row(query!(BY_EMAIL { email })).await? else {
-        return Ok(None);
-    };
+    Ok(db.find(query!(BY_EMAIL { email })).await?)
+}
 
-    Ok(Some(UserCredentials {
-        user: User::try_from_row(&row)?,
-        password_hash: row.try_get("password_hash")?,
-    }))
+/// Locks a user until the end of the transaction. None if they are deactivated.
+///
+/// [`set_password`] and [`deactivate`] take the same lock by updating the row.
+pub(crate) async fn lock_active(
+    db: &Connection,
+    id: Uuid,
+) -> Result<Option<UserCredentials>, StoreError> {
+    Ok(db.find(query!(LOCK_ACTIVE { id })).await?)
 }
 
 /// Stores a new user. Returns false if the address is taken.
@@ -171,8 +186,7 @@ pub(crate) async fn set_password(
 /// Locks the active administrators in a fixed order, so that two of them cannot remove each other
 /// at the same time.
 pub(crate) async fn lock_admins(db: &Connection) -> Result<Vec<Uuid>, StoreError> {
-    let rows = db.rows(query!(LOCK_ADMINS)).await?;
-    rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
+    Ok(db.column(query!(LOCK_ADMINS)).await?)
 }
 
 /// Deactivates a user. Returns false if they already are deactivated.
@@ -192,5 +206,5 @@ pub(crate) async fn first_admin(db: &Connection) -> Result<Option<User>, StoreEr
 
 /// Whether any user exists.
 pub(crate) async fn any(db: &Connection) -> Result<bool, StoreError> {
-    Ok(db.one_row(query!(ANY)).await?.try_get("there_are")?)
+    Ok(db.value(query!(ANY)).await?)
 }

@@ -63,8 +63,7 @@ pub struct EvaluationPermit {
 }
 
 pub(crate) async fn take_permit(db: &Connection) -> Result<Option<EvaluationPermit>, StoreError> {
-    let mut permits: Vec<EvaluationPermit> = db.list(query!(TAKE_EVALUATION)).await?;
-    Ok(permits.pop())
+    Ok(db.find(query!(TAKE_EVALUATION)).await?)
 }
 
 /// Reads the incidents, except those of kinds that only a newer replica knows.
@@ -81,16 +80,16 @@ pub(crate) async fn record(
     counts: &ProblemCounts,
     public_url: Option<&str>,
 ) -> Result<Vec<String>, StoreError> {
-    let rows = db
-        .rows(query!(RECORD_EVALUATION {
-            version: permit.version,
-            started_at: permit.started_at,
-            reports: Json(reports),
-            counts: Json(counts),
-            public_url
-        }))
-        .await?;
-    Ok(rows.iter().map(|row| row.get("reported")).collect())
+    let reports = Json(reports);
+    let counts = Json(counts);
+    let query = query!(RECORD_EVALUATION {
+        version: permit.version,
+        started_at: permit.started_at,
+        reports,
+        counts,
+        public_url
+    });
+    Ok(db.column(query).await?)
 }
 
 /// The conditions for the heartbeat, which tells an outside service that alerts can still arrive.

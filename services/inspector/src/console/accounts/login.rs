@@ -7,7 +7,7 @@ use crate::accounts::{device, login_link, store};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode, shares_cookies};
 use crate::ui::fields::{Field, check, copyable};
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{anonymous_page, csrf, error_note, page};
 use crate::ui::wording::time_ago;
 use hooks_inspector_api::shell::quoted;
@@ -337,21 +337,16 @@ pub(crate) async fn sign_up(context: RequestContext) -> Result<Response, Error> 
                 session::begin(&context.state, &db, &context.incoming, None, user).await?;
             Ok(continue_to("/", signed_in))
         }
-        Err(error) if error.is_client_error() => {
+        Err(error) => form_again(error, |error| {
             let content = signup_form(
                 &context,
                 signup.code,
                 signup.email,
                 signup.name,
-                Some(&error),
+                Some(error),
             );
-            Ok(anonymous_page(
-                error.status(),
-                "Create your account",
-                content,
-            ))
-        }
-        Err(error) => Err(error),
+            anonymous_page(error.status(), "Create your account", content)
+        }),
     }
 }
 
@@ -372,15 +367,7 @@ pub(crate) async fn device(context: RequestContext) -> Result<Response, Error> {
 
     let content = match device::require_pending(find_pairing(&context, &code).await?) {
         Ok(pairing) => {
-            let asks_for_password = !uses_single_sign_on(&context).await?;
-            pairing_form(
-                &context,
-                &code,
-                &pairing,
-                &pairing.requested_scopes,
-                asks_for_password,
-                None,
-            )?
+            pairing_form(&context, &code, &pairing, &pairing.requested_scopes, None).await?
         }
         Err(error) => code_form(&code, Some(&error)),
     };
@@ -413,22 +400,18 @@ fn code_form(code: &str, error: Option<&Error>) -> Markup {
     errors.render_above(form)
 }
 
-/// Whether the caller uses single sign-on, and so has no password to confirm.
-async fn uses_single_sign_on(context: &RequestContext) -> Result<bool, Error> {
-    let user = context.user()?;
-    let issuer = store::oidc::issuer(&*context.connection().await?, user.id).await?;
-    Ok(issuer.is_some())
-}
-
-fn pairing_form(
+async fn pairing_form(
     context: &RequestContext,
     code: &str,
     pairing: &store::pairings::Pairing,
     granted_scopes: &[String],
-    asks_for_password: bool,
     error: Option<&Error>,
 ) -> Result<Markup, Error> {
     let user = context.user()?;
+    // A user of single sign-on has no password to confirm.
+    let issuer = store::oidc::issuer(&*context.connection().await?, user.id).await?;
+    let asks_for_password = issuer.is_none();
+
     let may_grant = |scope: &str| may_grant_scope(user, scope);
     let errors = &FormErrors::new(error);
 
@@ -498,15 +481,7 @@ pub(crate) async fn decide_device(context: RequestContext) -> Result<Response, E
     let pairing = device::require_pending(find_pairing(&context, &code).await?);
     let content = match pairing {
         Ok(pairing) => {
-            let asks_for_password = !uses_single_sign_on(&context).await?;
-            pairing_form(
-                &context,
-                &code,
-                &pairing,
-                &granted_scopes,
-                asks_for_password,
-                Some(&error),
-            )?
+            pairing_form(&context, &code, &pairing, &granted_scopes, Some(&error)).await?
         }
         Err(_) => code_form(&code, Some(&error)),
     };

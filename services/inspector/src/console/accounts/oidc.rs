@@ -44,7 +44,13 @@ pub(crate) async fn connect(context: RequestContext) -> Result<Response, Error> 
     let password = form.get("password").unwrap_or_default();
 
     match users::confirm_password(&context, password, AuditAction::UserConnect).await {
-        Ok(_) => to_provider(&context, SignInPurpose::Connect { session_id }).await,
+        Ok(verified) => {
+            let purpose = SignInPurpose::Connect {
+                session_id,
+                verified: &verified,
+            };
+            to_provider(&context, purpose).await
+        }
         Err(error) if error.is_client_error() => {
             let page = account::view(&context, None, Some(&error)).await?;
             Ok(page.with_status(error.status()))

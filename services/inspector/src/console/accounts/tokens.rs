@@ -8,7 +8,7 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::ui::confirm::Confirmation;
 use crate::ui::fields::{Field, check, copyable, paging};
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{csrf, detail, page_with};
 use crate::ui::wording::{Tone, status, time_ago, time_ago_or};
 use hooks_core::secrets::token::{
@@ -331,10 +331,7 @@ pub(crate) async fn create_in(
 
     match result {
         Ok(token) => Ok(new_token_page(context, list, &token)),
-        Err(error) if error.is_client_error() => {
-            Ok(form_page(context, list, &form, Some(&error)).with_status(error.status()))
-        }
-        Err(error) => Err(error),
+        Err(error) => form_again(error, |error| form_page(context, list, &form, Some(error))),
     }
 }
 

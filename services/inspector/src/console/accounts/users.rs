@@ -7,7 +7,7 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, check, copyable};
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{csrf, detail, page_with};
 use crate::ui::wording::{Tone, date_and_age, status, time_ago};
 use hooks_inspector_api::Role;
@@ -223,10 +223,7 @@ pub(crate) async fn invite(context: RequestContext) -> Result<Response, Error> {
             &invite,
             no_access_note(&invite),
         )),
-        Err(error) if error.is_client_error() => {
-            Ok(invite_page(&context, &form, Some(&error)).with_status(error.status()))
-        }
-        Err(error) => Err(error),
+        Err(error) => form_again(error, |error| invite_page(&context, &form, Some(error))),
     }
 }
 

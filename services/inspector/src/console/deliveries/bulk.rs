@@ -3,9 +3,9 @@
 use super::retried::outcome_path;
 use crate::console::parts::group_name::NamedGroup;
 use crate::http::error::Error;
-use crate::http::{Json, Pairs, RequestContext, Response, encode};
+use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::push::api::deliveries::{
-    BulkMode, bulk_cancel, retry_matching, run_retry, states_to_cancel,
+    BulkMode, cancel_backlog, cancel_in_state, retry_matching, run_retry, states_to_cancel,
 };
 use crate::push::api::subscriptions::visible;
 use crate::push::cause::{ErrorKeys, FailureGroup};
@@ -313,12 +313,14 @@ fn has_any(subscription: &Subscription, state: DeliveryState) -> bool {
     }
 }
 
-/// Shows which deliveries a cancellation would affect.
-pub(crate) async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
-    let filter = parse_filter(&context.query)?;
+/// Cancels the deliveries that the request's parameters select, or only counts them.
+async fn cancel_matching(
+    context: &RequestContext,
+    parameters: &Pairs,
+    filter: &BulkFilter,
+    mode: BulkMode,
+) -> Result<BulkPreview, Error> {
     let states = states_to_cancel(filter.state)?;
-    let name = subscription_name(&context, &filter).await?;
-
     let mut preview = BulkPreview {
         action: BulkAction::Cancel,
         facts: Vec::new(),
@@ -328,22 +330,18 @@ pub(crate) async fn plan_cancel(context: RequestContext) -> Result<Response, Err
         newest: None,
     };
 
-    if context.query.flag(UNDELIVERED) {
-        preview.count = cancel_undelivered(&context, &filter, BulkMode::DryRun).await?;
-        return Ok(preview.page(&context, &filter, name));
+    if parameters.flag(UNDELIVERED) {
+        preview.count = cancel_undelivered(context, filter, mode).await?;
+        return Ok(preview);
     }
 
-    let subscriptions = affected_subscriptions(&context, &filter).await?;
+    let subscriptions = affected_subscriptions(context, filter).await?;
     let db = context.connection().await?;
     let mut given_up = 0;
     for subscription in &subscriptions {
-        let scope = cancel_scope(&context, &filter, subscription);
+        let scope = cancel_scope(context, filter, subscription);
         for &state in states.iter().filter(|state| has_any(subscription, **state)) {
-            let plan = if state == DeliveryState::Failed {
-                store::deliveries::count_failed(&db, scope).await?
-            } else {
-                store::deliveries::count_pending(&db, scope).await?
-            };
+            let plan = cancel_in_state(context, &db, scope, state, mode).await?;
 
             if state == DeliveryState::Failed {
                 given_up += plan.count;
@@ -353,66 +351,43 @@ pub(crate) async fn plan_cancel(context: RequestContext) -> Result<Response, Err
             preview.newest = preview.newest.max(plan.newest);
         }
     }
-    drop(db);
 
     preview.given_up = Some(given_up);
+    Ok(preview)
+}
+
+/// Shows which deliveries a cancellation would affect.
+pub(crate) async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
+    let filter = parse_filter(&context.query)?;
+    let name = subscription_name(&context, &filter).await?;
+    let preview = cancel_matching(&context, &context.query, &filter, BulkMode::DryRun).await?;
     Ok(preview.page(&context, &filter, name))
 }
 
 /// Cancels all deliveries that match the form's filter, or the selected ones.
 pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
-    let actor = context.actor();
 
-    if !form.flag("all") {
+    let cancelled = if form.flag("all") {
+        let filter = parse_filter(&form)?;
+        let result = cancel_matching(&context, &form, &filter, BulkMode::Apply).await?;
+        result.count
+    } else {
         let db = context.connection().await?;
-        let cancelled = cancel_selected(&db, &actor, &selected_ids(&form)?).await?;
-        return report_cancelled(&context, &form, cancelled);
-    }
+        cancel_selected(&db, &context.actor(), &selected_ids(&form)?).await?
+    };
 
-    let filter = parse_filter(&form)?;
-    let states = states_to_cancel(filter.state)?;
-    if form.flag(UNDELIVERED) {
-        let cancelled = cancel_undelivered(&context, &filter, BulkMode::Apply).await?;
-        return report_cancelled(&context, &form, cancelled);
-    }
-
-    let subscriptions = affected_subscriptions(&context, &filter).await?;
-    let db = context.connection().await?;
-    let mut cancelled = 0;
-    for subscription in &subscriptions {
-        let scope = cancel_scope(&context, &filter, subscription);
-        for &state in states.iter().filter(|state| has_any(subscription, **state)) {
-            cancelled += if state == DeliveryState::Failed {
-                deliveries::cancel_failed(&db, &actor, scope, deliveries::BATCH_SIZE).await?
-            } else {
-                deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?
-            };
-        }
-    }
-    report_cancelled(&context, &form, cancelled)
-}
-
-/// Redirects back with the number of cancelled deliveries. Fails if none were cancelled.
-fn report_cancelled(
-    context: &RequestContext,
-    form: &Pairs,
-    cancelled: i64,
-) -> Result<Response, Error> {
     if cancelled == 0 {
         return Err(Error::invalid(
             "nothing was cancelled, because no pending or failed delivery matches; reload the list",
         ));
     }
-    Ok(Response::see_other(path_back(
-        context,
-        form,
-        "cancelled",
-        cancelled,
-    )))
+
+    let path = path_back(&context, &form, "cancelled", cancelled);
+    Ok(Response::see_other(path))
 }
 
-/// Cancels everything that a source's subscriptions have not delivered, or only counts it.
+/// Cancels all undelivered events of a source, wherever they were replayed, or only counts them.
 ///
 /// This is for use after the source's secret has leaked. Any event may then be forged, so it also
 /// covers failed deliveries, and events that have no delivery yet.
@@ -431,18 +406,23 @@ async fn cancel_undelivered(
         ));
     }
 
+    // Cancel the backlogs first. Otherwise, a worker could turn them into new deliveries after the
+    // pending ones were cancelled.
     let mut count = 0;
     for subscription in visible(context, filter.source.as_deref()).await? {
-        let request = BulkCancel {
-            subscription: subscription.id,
-            from: filter.from.map(Timestamp),
-            until: filter.until.map(Timestamp),
-            state: None,
-            include_failed: true,
-            dry_run: mode == BulkMode::DryRun,
-        };
-        let Json(result) = bulk_cancel(context.clone(), Json(request)).await?;
-        count += result.cancelled;
+        let db = context.connection().await?;
+        let scope = cancel_scope(context, filter, &subscription);
+        count += cancel_backlog(context, &db, &subscription, scope, mode).await?;
+    }
+
+    for subscription in affected_subscriptions(context, filter).await? {
+        let db = context.connection().await?;
+        let scope = cancel_scope(context, filter, &subscription);
+        // The failed deliveries come last, because a pending one can fail meanwhile.
+        for state in [DeliveryState::Pending, DeliveryState::Failed] {
+            let cancelled = cancel_in_state(context, &db, scope, state, mode).await?;
+            count += cancelled.count;
+        }
     }
     Ok(count)
 }

@@ -10,7 +10,7 @@ use crate::push::api::deliveries::details;
 use crate::push::filter::stored_exclusions;
 use crate::push::status::{self, StatusDetails};
 use crate::push::{self, subscriptions};
-use crate::{audit, event_log, sources};
+use crate::{audit, sources};
 use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
@@ -18,7 +18,7 @@ use hooks_filter::Exclusion;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_inspector_api::sources::Listener;
-use hooks_subscribe_api::duplicates::Duplicates;
+use hooks_subscribe_api::duplicates::{self, Duplicates};
 use time::{Duration, OffsetDateTime};
 
 /// The largest body that a page shows. Larger ones can only be downloaded.
@@ -72,7 +72,7 @@ impl EventData {
         let had_listener =
             sources::store::listeners::had_listener(&db, source, event.received_at).await?;
         let forward_results = ForwardResults::read(context, &db, &event).await?;
-        let duplicates = event_log::store::events::duplicates(&db, source, sequence).await?;
+        let duplicates = duplicates::for_event(&db, source, sequence).await?;
         let actions = operator_actions(context, &db, &event).await?;
         let deliveries = details(context, &db, &ids).await?;
 

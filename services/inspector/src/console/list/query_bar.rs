@@ -174,7 +174,7 @@ pub(super) fn subscribe_link(view: &ListView<'_>) -> Markup {
 }
 
 /// The filters of `address` as hidden fields, so that submitting a form keeps them.
-fn hidden_fields(address: &ListAddress) -> Markup {
+pub(super) fn hidden_fields(address: &ListAddress) -> Markup {
     html! { @for param in Param::FILTERS {
         @if let Some(value) = address.get(param) {
             input type="hidden" name=(param.name()) value=(value);

@@ -1,9 +1,9 @@
 //! The tab Rejected. Only administrators see it, because a rejected request can contain anything.
 
 use super::count::NewestUndelivered;
-use super::tabs::TabCounts;
+use super::query_bar;
+use super::tabs::{TabCounts, tabs};
 use super::view::ListView;
-use super::{query_bar, tabs};
 use crate::console::sources::rejected::{cause_table, request_table};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, paging};
@@ -29,7 +29,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let source = address.text(Param::Source)?;
     let source = source.as_deref();
     let verdict = address.text(Param::Cause)?;
-    let before: Option<i64> = paging::cursor(&context)?;
+    let before: Option<i64> = paging::decode(context.query.get("cursor"))?;
 
     let db = context.connection().await?;
     let (rows, ids): (Rows<'_>, Vec<i64>) = if let Some(verdict) = &verdict {
@@ -61,7 +61,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
         h1.sr { "Rejected requests" }
         (query_bar::for_rejected(&view))
         section.list aria-label="Rejected requests" {
-            (tabs::for_rejected(&view, &counts))
+            (tabs(&view, None, &counts, None))
             div.rows {
                 (table)
                 @if !ids.is_empty() {

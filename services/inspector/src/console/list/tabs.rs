@@ -175,17 +175,8 @@ impl ListSummary {
     }
 }
 
-/// The tabs above the rejected requests.
-pub(super) fn for_rejected(view: &ListView<'_>, counts: &TabCounts) -> Markup {
-    tabs(view, None, counts, None)
-}
-
-pub(super) fn without_counts(view: &ListView<'_>) -> Markup {
-    tabs(view, Some(view.tab), &TabCounts::default(), None)
-}
-
 /// Renders the tabs. If `current` is None, the Rejected tab is the current one.
-fn tabs(
+pub(super) fn tabs(
     view: &ListView<'_>,
     current: Option<Tab>,
     counts: &TabCounts,

@@ -8,7 +8,7 @@ use super::filter::parse_filter;
 use super::page::{ListPage, PAGE_ROWS};
 use super::phrase;
 use super::query_bar::{self, FilterMenus};
-use super::tabs::{self, ListSummary};
+use super::tabs::{ListSummary, TabCounts, tabs};
 use super::view::ListView;
 use crate::console::deliveries::retried::RetryOutcome;
 use crate::console::parts::own_forward_results::OwnForwardResults;
@@ -151,7 +151,7 @@ fn invalid_filter(view: &ListView<'_>, error: &Error) -> Markup {
     html! {
         (query_bar::for_invalid_filter(view.context))
         section.list id="list" aria-label="Events" {
-            (tabs::without_counts(view))
+            (tabs(view, Some(view.tab), &TabCounts::default(), None))
             p.note.bad role="alert" { (prose(&error.to_string())) }
         }
     }

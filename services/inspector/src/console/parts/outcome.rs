@@ -11,7 +11,7 @@ use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
 use crate::ui::wording::{Tone, prose, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
-use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, LastOutcome, Subscription};
+use hooks_inspector_api::push::{Attempt, DeliveryDetail, LastOutcome, Subscription};
 use hooks_outgoing::handler_error::{headline, is_error, without_markup};
 use hooks_push_api::{ErrorKind, Outcome, SubscriptionState};
 use maud::{Markup, Render, html};
@@ -22,24 +22,6 @@ const PREVIEW_LINES: usize = 3;
 /// The maximum number of characters in those lines, not counting the *headline*, which is the
 /// one-line summary of an error.
 const PREVIEW_CHARACTERS: usize = 200;
-
-/// The tone of a delivery's state.
-pub fn tone(state: DeliveryState) -> Tone {
-    match state {
-        DeliveryState::Delivered => Tone::Good,
-        DeliveryState::Failed => Tone::Bad,
-        DeliveryState::Cancelled => Tone::Idle,
-        DeliveryState::Pending | DeliveryState::Processing => Tone::Busy,
-    }
-}
-
-/// The tone of a delivery. A cancelled replay counts as good if the event was delivered earlier.
-pub fn delivery_tone(delivery: &Delivery) -> Tone {
-    if delivery.is_delivered() {
-        return Tone::Good;
-    }
-    tone(delivery.state)
-}
 
 /// What a receiver did, worded to follow its name or "It": `responded with 503`,
 /// `refused the connection`.
@@ -167,7 +149,14 @@ pub fn card(detail: &DeliveryDetail) -> ResultCard {
             html! { @if is_abandoned { (detail.status_message) } },
         ),
     };
-    ResultCard::new(delivery_tone(delivery), html! { (title) (name) }, text)
+
+    // A cancelled replay counts as good if the event was delivered earlier.
+    let tone = match delivery.state {
+        _ if delivery.is_delivered() => Tone::Good,
+        DeliveryState::Cancelled => Tone::Idle,
+        _ => Tone::Busy,
+    };
+    ResultCard::new(tone, html! { (title) (name) }, text)
 }
 
 /// The last successful attempt of a delivery.

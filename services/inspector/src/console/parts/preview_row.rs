@@ -2,8 +2,8 @@
 
 use super::facts::FactColumns;
 use super::source_tile::source_tile;
-use crate::event_log::preview_row::PreviewRow;
 use crate::event_log::schemes::Schemes;
+use crate::event_log::titles::PreviewRow;
 use crate::ui::links::event_path;
 use crate::ui::wording::short_time;
 use maud::{Markup, html};

@@ -4,7 +4,6 @@
 //! chosen provider doesn't need. It therefore works without JavaScript, and choosing another
 //! provider loses no input.
 
-use super::form_again;
 use super::secret_form::{self, SecretOptions};
 use super::setup::{self, Baseline};
 use crate::console::parts::guide::{address, missing_settings, notes, provider_search, providers};
@@ -13,7 +12,7 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::sources::managed;
 use crate::ui::fields::Field;
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{csrf, detail};
 use crate::ui::links::SOURCES;
 use crate::ui::task::{FlowEnd, TaskPage, flow, heading, preview_button, section};
@@ -161,12 +160,8 @@ pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> 
                 errors,
             ))
             div data-field="secret" {
-                (secret_form::input(
-                    "secret",
-                    "Secret (optional)",
-                    "You can also paste it on the next page.",
-                    errors,
-                ))
+                @let hint = "You can also paste it on the next page.";
+                (secret_form::field("secret", "Secret (optional)", hint).input(errors))
             }
             div data-field="generate_secret" {
                 (Field::new("generate_secret", "Generate a secret")

@@ -6,7 +6,7 @@ use super::{path, recovery, setup};
 use crate::console::parts::guide;
 use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response, encode};
+use crate::http::{RequestContext, Response};
 use crate::sources::api::sources::{describe, last_runs, open_secret_window};
 use crate::sources::store;
 use crate::sources::store::sources::CapturedSecret;
@@ -278,8 +278,6 @@ pub(crate) async fn confirm_accepting(context: RequestContext) -> Result<Respons
 
 pub(crate) async fn accept_secret(context: RequestContext) -> Result<Response, Error> {
     open_secret_window(&context).await?;
-    Ok(Response::see_other(format!(
-        "/sources/{}?done=renewable",
-        encode(context.param("source"))
-    )))
+    let path = path(context.param("source"));
+    Ok(Response::see_other(format!("{path}?done=renewable")))
 }

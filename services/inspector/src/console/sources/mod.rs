@@ -13,8 +13,7 @@ pub mod setup;
 pub mod source;
 mod status;
 
-use crate::http::error::Error;
-use crate::http::{RequestContext, Response, encode};
+use crate::http::{RequestContext, encode};
 use hooks_inspector_api::sources::{ManagedBy, Source};
 
 /// The path of a source's page.
@@ -32,13 +31,4 @@ fn is_editable(context: &RequestContext, source: &Source) -> bool {
     context.caller.is_admin()
         && context.state.config.managed_sources
         && source.managed_by == ManagedBy::Api
-}
-
-/// Shows a form again with the error in its input. A server error gets the usual error page
-/// instead.
-fn form_again(error: Error, page: impl FnOnce(&Error) -> Response) -> Result<Response, Error> {
-    if !error.is_client_error() {
-        return Err(error);
-    }
-    Ok(page(&error).with_status(error.status()))
 }

@@ -3,23 +3,23 @@
 
 use super::add_source::text_field;
 use super::setup::{self, Baseline};
-use super::{form_again, is_editable, path, secret_form, settings_path};
+use super::{is_editable, path, secret_form, settings_path};
 use crate::http::error::Error;
 use crate::http::{OptionalJson, Pairs, RequestContext, Response};
 use crate::sources::api::sources::describe;
 use crate::sources::{api, managed};
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::{Field, choice};
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::sentence;
-use crate::ui::wording::{Tone, status, time_ago};
+use crate::ui::wording::{Tone, json_text, status, time_ago};
 use hooks_core::config::RecoverSettings;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
 use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
 use hooks_inspector_api::store::recovery::FINISHED_WITHIN;
 use hooks_verify::Preset;
 use maud::{Markup, html};
-use serde_json::{Value, json};
+use serde_json::json;
 use time::OffsetDateTime;
 
 /// The periods that the form offers, in seconds. GitHub lists the deliveries of three days, and
@@ -202,15 +202,8 @@ fn stored_values(source: &Source) -> Pairs {
     recover
         .into_iter()
         .flatten()
-        .map(|(name, value)| (name.clone(), field_text(value)))
+        .map(|(name, value)| (name.clone(), json_text(value)))
         .collect()
-}
-
-fn field_text(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
 }
 
 fn github_fields(values: &Pairs, errors: &FormErrors) -> Markup {

@@ -1,8 +1,9 @@
 //! Rejected requests and why they were rejected. Only for administrators, because such a request
 //! can contain anything.
 
+use super::path;
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response, encode};
+use crate::http::{RequestContext, Response};
 use crate::problems::store::rejections;
 use crate::sources::managed::{SecretUse, secret_use};
 use crate::sources::store;
@@ -113,12 +114,8 @@ fn cause_path(rejection: &RejectedRequest) -> String {
         .at("/rejected")
 }
 
-fn rejection_path(rejection: &RejectedRequest) -> String {
-    format!(
-        "/sources/{}/rejected/{}",
-        encode(&rejection.source),
-        rejection.id
-    )
+pub(super) fn rejection_path(rejection: &RejectedRequest) -> String {
+    format!("{}/rejected/{}", path(&rejection.source), rejection.id)
 }
 
 /// Says why a request was rejected. If there are several reasons, it shows the first, which is the
@@ -170,7 +167,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         (body_card(&rejection, &request))
     };
 
-    let path = format!("/sources/{}", encode(&source));
+    let path = path(&source);
     Ok(detail(
         &context,
         (&source, &path),

@@ -2,7 +2,7 @@
 
 use super::add_source::{self, RESTORE_HINT};
 use super::setup::{self, Baseline};
-use super::{form_again, is_editable, path, settings_path};
+use super::{is_editable, path, settings_path};
 use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
@@ -10,6 +10,7 @@ use crate::sources::api::sources::describe;
 use crate::sources::managed;
 use crate::ui::confirm::{self, Confirmation};
 use crate::ui::fields::button;
+use crate::ui::form_errors::form_again;
 use crate::ui::layout::status_line;
 use crate::ui::wording::{Tone, grouped, prose};
 use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceStatus};

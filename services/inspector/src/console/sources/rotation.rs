@@ -2,14 +2,14 @@
 
 use super::secret_form::{self, SecretOptions};
 use super::setup::{self, Baseline};
-use super::{form_again, path, settings_path};
+use super::{path, settings_path};
 use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::sources::api::sources::describe;
 use crate::sources::managed;
 use crate::ui::confirm::{self, Confirmation};
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::icons::icon;
 use crate::ui::wording::date_and_age;
 use hooks_inspector_api::sources::{Source, SourceStatus};

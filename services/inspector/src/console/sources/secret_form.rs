@@ -81,7 +81,7 @@ pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> M
         @if let Some(key) = preset.and_then(|preset| preset.setup?.key_in_place_of_secret()) {
             p { (prose(&key.text)) }
             @let hint = "Enter one value. It takes the place of a secret.";
-            (input("secret", &key.name, hint, errors))
+            (field("secret", &key.name, hint).input(errors))
         } @else if options.is_public_key {
             (Field::new("secret", "Public key").textarea(4, errors))
         } @else {
@@ -141,11 +141,6 @@ pub fn field<'a>(name: &'a str, label: &'a str, hint: &'a str) -> Field<'a> {
         .hint(hint)
         .kind("password")
         .autocomplete("new-password")
-}
-
-/// Renders a [`field`].
-pub fn input(name: &str, label: &str, hint: &str, errors: &FormErrors) -> Markup {
-    field(name, label, hint).input(errors)
 }
 
 /// The secret in a form, without the spaces that copying often adds.

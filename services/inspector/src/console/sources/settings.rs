@@ -2,14 +2,14 @@
 
 use super::add_source::{split_list, text_field};
 use super::secret_form::{self, SecretOptions};
-use super::{form_again, is_editable, path, recovery, removal, rotation, settings_path};
+use super::{is_editable, path, recovery, removal, rotation, settings_path};
 use crate::console::parts::source_tile::provider_name;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::sources::api::sources::{describe, last_runs};
 use crate::sources::managed;
 use crate::ui::fields::Field;
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::icons::styled_icon;
 use crate::ui::layout::{csrf, detail};
 use hooks_ingest_api::recovery::Recovery;
@@ -181,22 +181,11 @@ impl FieldKind {
 }
 
 /// The settings that the form always shows, and those that it folds away.
-struct Sections {
-    common: &'static [Setting],
-    rare: &'static [Setting],
-}
-
-fn sections(source: &Source) -> Sections {
+fn sections(source: &Source) -> (&'static [Setting], &'static [Setting]) {
     if source.status == SourceStatus::Deleted {
-        Sections {
-            common: &COMMON[..1],
-            rare: &[],
-        }
+        (&COMMON[..1], &[])
     } else {
-        Sections {
-            common: COMMON,
-            rare: RARE,
-        }
+        (COMMON, RARE)
     }
 }
 
@@ -219,7 +208,7 @@ fn stored_values(source: &Source) -> Pairs {
 /// by accident.
 fn changes(source: &Source, values: &Pairs) -> Map<String, Value> {
     let stored_values = stored_values(source);
-    let Sections { common, rare } = sections(source);
+    let (common, rare) = sections(source);
 
     let mut changes = Map::new();
     for &Setting { name, kind, .. } in common.iter().chain(rare) {
@@ -333,7 +322,7 @@ fn section(title: &str, purpose: &str, card: Markup) -> Markup {
 }
 
 fn form(context: &RequestContext, source: &Source, values: &Pairs, errors: &FormErrors) -> Markup {
-    let Sections { common, rare } = sections(source);
+    let (common, rare) = sections(source);
     let is_flag = |setting: &&Setting| matches!(setting.kind, FieldKind::Flag { .. });
     let (flags, texts): (Vec<&Setting>, Vec<&Setting>) = common.iter().partition(is_flag);
 
@@ -382,7 +371,7 @@ fn fields(settings: &[Setting], values: &Pairs, errors: &FormErrors) -> Markup {
         FieldKind::Flag { .. } => (Field::new(name, label)
             .hint(hint)
             .checkbox(values.flag(name), errors)),
-        FieldKind::Secret => (secret_form::input(name, label, hint, errors)),
+        FieldKind::Secret => (secret_form::field(name, label, hint).input(errors)),
         FieldKind::Text | FieldKind::List | FieldKind::Json => {
             (text_field(name, label, hint, values, errors))
         },

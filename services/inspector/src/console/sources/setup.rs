@@ -1,8 +1,9 @@
 //! The setup guide of a source. This page shows the address and the secret that the provider needs,
 //! and then whether the provider's next request is accepted.
 
+use super::rejected::rejection_path;
 use super::secret_form::{self, SecretOptions};
-use super::{form_again, path, status};
+use super::{path, status};
 use crate::console::parts::guide::{
     self, forward_command, notes, provider_cli, public_address_hint, receiver_end, test_command,
 };
@@ -14,7 +15,7 @@ use crate::problems;
 use crate::sources::api::sources::describe;
 use crate::sources::{managed, store};
 use crate::ui::fields::copyable;
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{crumb, notice, saved_warnings, sentence, status_line};
 use crate::ui::links::{event_path, new_subscription_path};
 use crate::ui::task::{self, FlowEnd, TaskPage, TaskStep, flow, heading};
@@ -474,7 +475,6 @@ fn rejection(rejected: &RejectedRequest) -> Markup {
         @for reason in &rejected.reasons { p.reason { (sentence(reason)) } }
     };
 
-    let details = format!("{}/rejected/{}", path(&rejected.source), rejected.id);
-    let actions = html! { a.button href=(details) { "View request" } };
+    let actions = html! { a.button href=(rejection_path(rejected)) { "View request" } };
     status_line(Tone::Bad, words, actions)
 }

@@ -7,7 +7,7 @@ use crate::push::api::subscriptions::{create_subscription, parse_new_subscriptio
 use crate::push::{subscriptions, test_requests};
 use crate::ui::fields::Field;
 use crate::ui::fields::MAX_URL_LENGTH;
-use crate::ui::form_errors::FormErrors;
+use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{csrf, detail};
 use crate::ui::links::{SUBSCRIPTIONS, new_subscription_path};
 use hooks_core::config::SYSTEM_SOURCE;
@@ -80,13 +80,7 @@ pub fn page(context: &RequestContext, form: &Pairs, error: Option<&Error>) -> Re
 pub(crate) async fn create(context: &RequestContext, form: &Pairs) -> Result<Response, Error> {
     let id = match subscribe(context, form).await {
         Ok(subscription) => subscription.id,
-        Err(error) if error.status() < 500 => {
-            return Ok(Response {
-                status: error.status(),
-                ..page(context, form, Some(&error))
-            });
-        }
-        Err(error) => return Err(error),
+        Err(error) => return form_again(error, |error| page(context, form, Some(error))),
     };
 
     let test = test_requests::request(&*context.connection().await?, &context.actor(), &id).await?;

@@ -28,7 +28,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let (status, content) = match run(&context, &subscription, &context.form()?).await {
         Ok(preview) => (200, events(&subscription.source, &preview)),
-        Err(error) if error.status() < 500 => (error.status(), error_note(&error)),
+        Err(error) if error.is_client_error() => (error.status(), error_note(&error)),
         Err(error) => return Err(error),
     };
 
@@ -37,10 +37,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         div id="script-preview" aria-live="polite" { (content) }
         p.quiet { "The form is still open in the other tab." }
     };
-    Ok(Response {
-        status,
-        ..detail(&context, SUBSCRIPTIONS, &title, content)
-    })
+    Ok(detail(&context, SUBSCRIPTIONS, &title, content).with_status(status))
 }
 
 async fn run(

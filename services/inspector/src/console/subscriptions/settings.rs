@@ -38,7 +38,7 @@ async fn view(
 
     let status = match result {
         Ok(_) => 200,
-        Err(ref error) if error.status() < 500 => error.status(),
+        Err(ref error) if error.is_client_error() => error.status(),
         Err(error) => return Err(error),
     };
 

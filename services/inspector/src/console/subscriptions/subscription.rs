@@ -129,7 +129,7 @@ fn header(context: &RequestContext, subscription: &Subscription, status: &Status
             span.tile.send.large { (icon("send")) }
             div {
                 h1 { (subscription.settings.name) }
-                ul.facts id="facts" data-fresh=(REFRESH_SECONDS) {
+                ul.facts id="header-facts" data-fresh=(REFRESH_SECONDS) {
                     li {
                         span.cut { (facts::source_link(subscription)) }
                         (styled_icon("arrow", "small"))

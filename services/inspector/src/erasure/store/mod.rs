@@ -135,8 +135,7 @@ pub(super) async fn returning_day(
     let until = until.map(OffsetDateTime::from);
 
     let query = query!(RETURNING_DAY { from, until });
-    let row = db.row(query).await?;
-    Ok(row.map(|row| row.try_get("day")).transpose()?)
+    Ok(db.find_value(query).await?)
 }
 
 /// Erases events, also from the search index, and deletes rejected requests. Requires a

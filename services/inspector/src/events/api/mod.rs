@@ -22,6 +22,7 @@ use hooks_inspector_api::events::{
     Header, SearchQuery,
 };
 use hooks_inspector_api::push::Delivery;
+use hooks_subscribe_api::duplicates;
 use hooks_verify::mask::MASK;
 
 /// The longest body that a response includes. Clients fetch longer ones from `body_url`.
@@ -273,8 +274,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<EventDetail>, E
         Some(_) => Vec::new(),
     };
     let listeners = sources::store::listeners::listeners(&db, Some(&event.source)).await?;
-    let duplicates =
-        event_log::store::events::duplicates(&db, &event.source, event.sequence).await?;
+    let duplicates = duplicates::for_event(&db, &event.source, event.sequence).await?;
 
     let schemes = &context.state.schemes;
     let headers = schemes

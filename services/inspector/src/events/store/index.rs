@@ -116,8 +116,7 @@ hooks_core::statements! {
 
 /// Takes the indexer's lock for this transaction. Returns false if another process has it.
 pub(crate) async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
-    let row = db.one_row(query!(TRY_LOCK { lock_key: LOCK_KEY })).await?;
-    Ok(row.try_get("locked")?)
+    Ok(db.value(query!(TRY_LOCK { lock_key: LOCK_KEY })).await?)
 }
 
 /// A source with events that are not indexed yet.
@@ -201,11 +200,7 @@ pub async fn add(
         first,
         last
     });
-    let row = db.row(query).await?;
-    let stored_bytes: i64 = match row {
-        Some(row) => row.try_get("bytes")?,
-        None => 0,
-    };
+    let stored_bytes: i64 = db.value(query).await?;
 
     let is_block_complete = last == block_end(last);
     if !is_block_complete && stored_bytes + piece.len() as i64 <= MAX_PIECE_BYTES {
@@ -306,12 +301,10 @@ async fn remove_from_block(
 /// Waits for the indexer's lock, with a longer `lock_timeout` than usual, because indexing a block
 /// of large events can take longer than the usual limit.
 async fn lock(db: &Connection) -> Result<(), StoreError> {
-    let row = db
-        .one_row(query!(SWAP_LOCK_TIMEOUT {
-            timeout: LOCK_TIMEOUT
-        }))
-        .await?;
-    let usual_timeout: String = row.try_get("earlier")?;
+    let query = query!(SWAP_LOCK_TIMEOUT {
+        timeout: LOCK_TIMEOUT
+    });
+    let usual_timeout: String = db.value(query).await?;
 
     db.run(query!(LOCK { lock_key: LOCK_KEY })).await?;
 

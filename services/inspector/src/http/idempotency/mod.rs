@@ -56,8 +56,7 @@ where
 
     let db = context.connection().await?;
     if !store::begin(&db, &key_hash, &keyed_hash).await? {
-        // Builds before schema 6 store the plain hash, so accept that too.
-        return stored_response(&db, &keyring, &key_hash, &[keyed_hash, request_hash]).await;
+        return stored_response(&db, &keyring, &key_hash, &keyed_hash).await;
     }
 
     // `work` takes its own connection. If each request used two, the pool could deadlock.
@@ -114,10 +113,10 @@ async fn stored_response(
     db: &Connection,
     keyring: &Keyring,
     key_hash: &[u8],
-    request_hashes: &[Vec<u8>],
+    keyed_hash: &[u8],
 ) -> Result<Response, Error> {
     let row = store::find(db, key_hash).await?.ok_or_else(in_progress)?;
-    if !request_hashes.contains(&row.request_hash) {
+    if row.request_hash != keyed_hash {
         return Err(Error::unprocessable(
             ErrorCode::IdempotencyMismatch,
             "this key was used for a different request; use a new key",

@@ -7,7 +7,7 @@ use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext, paging, period_start};
 use crate::push::cause::FailureGroup;
 use crate::push::deliveries::{self, BulkFilter, RetrySummary};
-use crate::push::store::deliveries::{CancelScope, DeliveryFilter, count_failed, count_pending};
+use crate::push::store::deliveries::{CancelPlan, CancelScope, DeliveryFilter, plan_cancel};
 use crate::push::{credential, rights, store, timeout};
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
@@ -332,6 +332,12 @@ pub enum BulkMode {
     Apply,
 }
 
+impl BulkMode {
+    fn new(dry_run: bool) -> Self {
+        if dry_run { Self::DryRun } else { Self::Apply }
+    }
+}
+
 /// The maximum number of delivery ids in one request.
 const MAX_IDS: usize = 1_000;
 
@@ -357,11 +363,7 @@ pub(crate) async fn bulk_retry(
         ));
     }
 
-    let mode = if input.dry_run {
-        BulkMode::DryRun
-    } else {
-        BulkMode::Apply
-    };
+    let mode = BulkMode::new(input.dry_run);
     Ok(Json(run_retry(&context, &filter, mode).await?))
 }
 
@@ -488,7 +490,7 @@ pub(crate) async fn bulk_cancel(
         return Err(Error::NotFound("subscription"));
     }
 
-    let actor = context.actor();
+    let mode = BulkMode::new(input.dry_run);
     let scope = CancelScope {
         subscription_id: &input.subscription,
         source: rights::only_source(&context.caller, &subscription),
@@ -501,22 +503,16 @@ pub(crate) async fn bulk_cancel(
     if states.contains(&DeliveryState::Pending) {
         // Cancel the backlog first. Otherwise, a worker could turn it into new deliveries after the
         // pending ones were cancelled.
-        cancelled += cancel_backlog(&context, &db, &subscription, &input).await?;
+        cancelled += cancel_backlog(&context, &db, &subscription, scope, mode).await?;
 
-        cancelled += if input.dry_run {
-            count_pending(&db, scope).await?.count
-        } else {
-            deliveries::cancel_pending(&db, &actor, scope, deliveries::BATCH_SIZE).await?
-        };
+        let pending = cancel_in_state(&context, &db, scope, DeliveryState::Pending, mode).await?;
+        cancelled += pending.count;
     }
 
     // The failed deliveries come last, because a pending one can fail meanwhile.
     if states.contains(&DeliveryState::Failed) || input.include_failed {
-        cancelled += if input.dry_run {
-            count_failed(&db, scope).await?.count
-        } else {
-            deliveries::cancel_failed(&db, &actor, scope, deliveries::BATCH_SIZE).await?
-        };
+        let failed = cancel_in_state(&context, &db, scope, DeliveryState::Failed, mode).await?;
+        cancelled += failed.count;
     }
 
     Ok(Json(BulkCancelResult {
@@ -525,17 +521,39 @@ pub(crate) async fn bulk_cancel(
     }))
 }
 
+/// Cancels the pending or the failed deliveries in a scope. Only a dry run reports their times.
+pub(crate) async fn cancel_in_state(
+    context: &RequestContext,
+    db: &Connection,
+    scope: CancelScope<'_>,
+    state: DeliveryState,
+    mode: BulkMode,
+) -> Result<CancelPlan, Error> {
+    if mode == BulkMode::DryRun {
+        return Ok(plan_cancel(db, scope, state).await?);
+    }
+
+    let actor = context.actor();
+    let count =
+        deliveries::cancel_in_batches(db, &actor, scope, state, deliveries::BATCH_SIZE).await?;
+    Ok(CancelPlan {
+        count,
+        oldest: None,
+        newest: None,
+    })
+}
+
 /// Cancels the backlog: the events that have no delivery yet. Returns their number.
 ///
 /// A request with a period, or for deliveries that are retrying, leaves the backlog alone.
-async fn cancel_backlog(
+pub(crate) async fn cancel_backlog(
     context: &RequestContext,
     db: &Connection,
     subscription: &Subscription,
-    input: &BulkCancel,
+    scope: CancelScope<'_>,
+    mode: BulkMode,
 ) -> Result<i64, Error> {
-    let is_for_retrying = input.state.and_then(StateFilter::retrying) == Some(true);
-    if input.from.is_some() || input.until.is_some() || is_for_retrying {
+    if scope.from.is_some() || scope.until.is_some() || scope.retrying == Some(true) {
         return Ok(0);
     }
 
@@ -547,7 +565,7 @@ async fn cancel_backlog(
         return Ok(0);
     }
 
-    if input.dry_run {
+    if mode == BulkMode::DryRun {
         Ok(deliveries::backlog(db, &subscription.id).await?)
     } else {
         Ok(deliveries::cancel_backlog(db, &context.actor(), &subscription.id).await?)

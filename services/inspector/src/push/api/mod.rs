@@ -1,7 +1,6 @@
 //! The JSON API of subscriptions and deliveries.
 
 pub mod deliveries;
-pub mod filter;
 pub mod preview;
 pub mod status;
 pub mod subscriptions;

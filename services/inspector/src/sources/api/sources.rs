@@ -34,31 +34,18 @@ pub fn ingest_url(state: &AppState, name: &str) -> Option<String> {
     Some(format!("{}{}", dev.ingest_url.as_ref()?, source.path()))
 }
 
-/// The status of a source, and why it is invalid or turned off.
-struct Diagnosis {
-    status: SourceStatus,
-    reason: Option<String>,
-}
-
-impl From<SourceStatus> for Diagnosis {
-    fn from(status: SourceStatus) -> Self {
-        Self {
-            status,
-            reason: None,
-        }
-    }
-}
-
-/// Determines the status of a source. `stored` is its row if it is managed.
-fn diagnose(state: &AppState, name: &str, stored: Option<&StoredSource>) -> Diagnosis {
+/// Determines the status of a source, and why it is invalid or turned off. `stored` is its row if
+/// it is managed.
+fn diagnose(
+    state: &AppState,
+    name: &str,
+    stored: Option<&StoredSource>,
+) -> (SourceStatus, Option<String>) {
     if !state.config.managed_sources && stored.is_some_and(|row| !row.is_deleted) {
-        return Diagnosis {
-            status: SourceStatus::Deleted,
-            reason: Some(TURNED_OFF.to_owned()),
-        };
+        return (SourceStatus::Deleted, Some(TURNED_OFF.to_owned()));
     }
     if !state.knows_source(name) {
-        return SourceStatus::Deleted.into();
+        return (SourceStatus::Deleted, None);
     }
 
     let problem = match state.sources.entry(name) {
@@ -66,15 +53,12 @@ fn diagnose(state: &AppState, name: &str, stored: Option<&StoredSource>) -> Diag
         _ => stored.and_then(|row| row.problem.as_ref()),
     };
     if let Some(problem) = problem {
-        return Diagnosis {
-            status: SourceStatus::Invalid,
-            reason: Some(problem.clone()),
-        };
+        return (SourceStatus::Invalid, Some(problem.clone()));
     }
 
     match state.schemes.get(name) {
-        Some(scheme) if scheme.needs_secret => SourceStatus::NeedsSecret.into(),
-        _ => SourceStatus::Active.into(),
+        Some(scheme) if scheme.needs_secret => (SourceStatus::NeedsSecret, None),
+        _ => (SourceStatus::Active, None),
     }
 }
 
@@ -92,7 +76,7 @@ fn view(
     let in_file = state.config.file_sources().contains_key(name);
     let overrides_managed = in_file && stored.is_some_and(|stored| !stored.is_deleted);
     let managed_row = if in_file { None } else { stored };
-    let Diagnosis { status, reason } = diagnose(state, name, managed_row);
+    let (status, reason) = diagnose(state, name, managed_row);
 
     let settings = match managed_row {
         Some(row) if is_admin => SourceSettings::parse(row.shown_members()).ok(),

@@ -2,12 +2,12 @@
 //! and notify the services.
 
 use hooks_core::config::{RecoverSettings, Retention, Source};
-use hooks_core::db::{Connection, FromRow, Query, StoreError};
+use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
-use tokio_postgres::types::{FromSqlOwned, Json};
+use tokio_postgres::types::Json;
 
 hooks_core::statements! {
     LOCK = "select hooks_relay.lock_sources()";
@@ -22,10 +22,10 @@ hooks_core::statements! {
     /// Whether a managed source, or a source in hooks.yaml, has ever had the name `$name`.
     WAS_USED =
         "select exists (select from hooks_relay.sources where name = $name)
-             or exists (select from hooks_relay.source_heads where source = $name) as value";
+             or exists (select from hooks_relay.source_heads where source = $name)";
 
     COUNT =
-        "select count(*) as value from hooks_relay.sources
+        "select count(*) from hooks_relay.sources
          where verifier is not null and deleted_at is null";
 
     SAVE = include_str!("managed_save.sql");
@@ -64,7 +64,7 @@ hooks_core::statements! {
 
     SET_RECOVER_KEY = "select hooks_relay.set_recover_key($name, $sealed)";
 
-    ADD_SECRET = "select hooks_relay.add_source_secret($name, $sealed, $overlap_seconds) as value";
+    ADD_SECRET = "select hooks_relay.add_source_secret($name, $sealed, $overlap_seconds)";
 
     SECRET_DIGEST = "select header, sha256 from hooks_relay.source_secret_digest($name)";
 
@@ -72,7 +72,7 @@ hooks_core::statements! {
 
     ERASE_SECRETS = "select hooks_relay.erase_source_secrets($name)";
 
-    REVISION = "select revision as value from hooks_relay.source_revision";
+    REVISION = "select revision from hooks_relay.source_revision";
 
     /// Whether all running processes use the revision `$revision`. They report every ten seconds.
     /// As on the overview, a process that has been silent for 30 seconds counts as dead, so a crash
@@ -81,7 +81,7 @@ hooks_core::statements! {
         "select not exists (
              select from hooks_relay.service_instances
              where seen_at > now() - interval '30 seconds' and (revision is null or revision < $revision)
-         ) as value";
+         )";
 }
 
 /// The row of a managed source.
@@ -141,12 +141,12 @@ pub(crate) async fn find(db: &Connection, name: &str) -> Result<Option<StoredSou
 
 /// Whether a managed source, or one in hooks.yaml, has ever had this name.
 pub(crate) async fn was_used(db: &Connection, name: &str) -> Result<bool, StoreError> {
-    value(db, query!(WAS_USED { name })).await
+    Ok(db.value(query!(WAS_USED { name })).await?)
 }
 
 /// The number of managed sources that are not deleted.
 pub(crate) async fn count(db: &Connection) -> Result<i64, StoreError> {
-    value(db, query!(COUNT)).await
+    Ok(db.value(query!(COUNT)).await?)
 }
 
 /// Stores a source, which was read from `verifier` and `settings`.
@@ -210,8 +210,7 @@ pub(crate) async fn last_retention(
         name,
         default_seconds
     });
-    let mut rows: Vec<ValueRow<String>> = db.list(query).await?;
-    Ok(rows.pop().map(|row| row.value))
+    Ok(db.find_value(query).await?)
 }
 
 pub(crate) async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {
@@ -238,7 +237,7 @@ pub(crate) async fn add_secret(
         sealed,
         overlap_seconds
     });
-    value(db, query).await
+    Ok(db.value(query).await?)
 }
 
 /// The digest of the source's newest secret, if it has one.
@@ -282,20 +281,10 @@ pub(crate) async fn erase_secrets(db: &Connection, name: &str) -> Result<(), Sto
 
 /// The revision that includes the changes of this transaction.
 pub(crate) async fn revision(db: &Connection) -> Result<i64, StoreError> {
-    value(db, query!(REVISION)).await
+    Ok(db.value(query!(REVISION)).await?)
 }
 
 /// Whether all running processes use this revision or a later one.
 pub(crate) async fn is_applied(db: &Connection, revision: i64) -> Result<bool, StoreError> {
-    value(db, query!(IS_APPLIED { revision })).await
-}
-
-#[derive(FromRow)]
-struct ValueRow<T: FromSqlOwned> {
-    value: T,
-}
-
-/// Runs a statement that returns one row with the column `value`.
-async fn value<T: FromSqlOwned>(db: &Connection, query: Query<'_>) -> Result<T, StoreError> {
-    Ok(db.one::<ValueRow<T>>(query).await?.value)
+    Ok(db.value(query!(IS_APPLIED { revision })).await?)
 }

@@ -120,12 +120,10 @@ pub(crate) async fn newest_unexpected(
         is_rejecting,
         window_seconds
     });
-    let mut requests: Vec<RejectedRequest> = db.list(query).await?;
-    Ok(requests.pop())
+    Ok(db.find(query).await?)
 }
 
 /// Counts the requests that one source or all have rejected in the last 24 hours.
 pub(crate) async fn count_of_day(db: &Connection, source: Option<&str>) -> Result<i64, StoreError> {
-    let row = db.row(query!(COUNT_OF_DAY { source })).await?;
-    Ok(row.map_or(0, |row| row.get("count")))
+    Ok(db.value(query!(COUNT_OF_DAY { source })).await?)
 }

@@ -66,11 +66,6 @@ pub(crate) async fn steps(
     Ok(db.list(query).await?)
 }
 
-#[derive(FromRow)]
-struct Beginning {
-    at: Option<OffsetDateTime>,
-}
-
 /// The first sampled minute since `since` in which one of the subjects existed.
 pub(crate) async fn beginning(
     db: &Connection,
@@ -83,8 +78,7 @@ pub(crate) async fn beginning(
         subjects,
         since
     });
-    let row: Beginning = db.one(query).await?;
-    Ok(row.at)
+    Ok(db.value(query).await?)
 }
 
 /// The first sampled event count of each of these sources, at or after `since`.

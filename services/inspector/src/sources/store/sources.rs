@@ -7,10 +7,15 @@ use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_inspector_api::sources::Handshake;
 use hooks_verify::Locations;
 use std::collections::BTreeMap;
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 
 hooks_core::statements! {
     HEADS = include_str!("sources_heads.sql");
+
+    /// The days since `$first_day` on which any of `$sources` received its very first event.
+    FIRST_DAYS =
+        "select distinct day from hooks_relay.event_days
+         where source = any($sources) and first_sequence = 1 and day >= $first_day";
 
     /// Which of `$sources` received their very first event on the given day, at or after `$since`.
     YOUNG =
@@ -77,6 +82,8 @@ pub(crate) async fn select_heads(
 }
 
 /// Which of these sources received their very first event at or after `since`.
+///
+/// It reads at most one day for each source, however long ago `since` is.
 pub(crate) async fn young(
     db: &Connection,
     sources: &[String],
@@ -86,12 +93,11 @@ pub(crate) async fn young(
         return Ok(Vec::new());
     }
 
-    let now = OffsetDateTime::now_utc();
-    let days =
-        std::iter::successors(Some(since), |at| Some(*at + Duration::DAY)).map(Day::containing);
+    let first_day = Day::containing(since).0;
+    let days: Vec<Day> = db.column(query!(FIRST_DAYS { sources, first_day })).await?;
 
     let mut young_sources = Vec::new();
-    for day in days.take_while(|day| day.start() <= now) {
+    for day in days {
         let day_start = day.start();
         let day_end = day.end();
         let query = query!(YOUNG {
@@ -100,10 +106,7 @@ pub(crate) async fn young(
             day_end,
             since
         });
-        let rows = db.rows(query).await?;
-        for row in rows {
-            young_sources.push(row.try_get("source")?);
-        }
+        young_sources.extend(db.column::<String>(query).await?);
     }
     Ok(young_sources)
 }
@@ -137,12 +140,9 @@ pub(crate) async fn first_handshake_until(
     db: &Connection,
     source: &str,
 ) -> Result<Option<OffsetDateTime>, StoreError> {
-    let Some(row) = db.row(query!(HANDSHAKE_OPENED { source })).await? else {
-        return Ok(None);
-    };
-
-    let opened_at: OffsetDateTime = row.try_get("handshake_opened_at")?;
-    Ok(Some(opened_at + HANDSHAKE_WINDOW))
+    let query = query!(HANDSHAKE_OPENED { source });
+    let opened_at: Option<OffsetDateTime> = db.find_value(query).await?;
+    Ok(opened_at.map(|at| at + HANDSHAKE_WINDOW))
 }
 
 /// Where each source has or had its credentials.

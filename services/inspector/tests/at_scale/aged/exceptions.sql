@@ -26,7 +26,7 @@ create view fixture.loops (pattern, calls) as select e.* from fixture.size, late
 create view fixture.growing (pattern, buffers) as select e.* from fixture.size, lateral (values
     -- These concern all sources, and make one or two look-ups for each.
     ('ingest/store::(ENSURE_HEADS|REMEMBER_SOURCES)', 6 * sources),
-    ('inspector/(index::BEHIND|samples::(FIRST|TAKE))', 7 * sources),
+    ('inspector/(index::BEHIND|samples::(FIRST|TAKE)|sources::FIRST_DAYS)', 7 * sources),
     ('push-worker/statements::EXPIRED_DAYS', 4 * sources),
     -- Lists and searches of all sources make a look-up for each one with events on that day.
     ('inspector/(events::(LIST|RANGES)|index::(INDEXED|READ)|sources::YOUNG)', sources),
@@ -37,7 +37,6 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     ('inspector/(statements::LIST_SUBSCRIPTIONS|samples::(BACKLOG|TAKE)|sources::(HEADS|LOCATIONS))', subscriptions / 8),
     ('inspector/(store::(SUBSCRIPTION_FACTS|SOURCE_FACTS|ANY_SUBSCRIPTION)|status::PAGE)',
         subscriptions / 8),
-    ('hooksctl/store::LIST_SOURCES', subscriptions / 8),
     -- The plan of a bulk retry counts the deliveries that it would change.
     ('inspector/statements::PLAN_RETRY', waiting / 30),
     -- Reads the index of pending deliveries, once before a partition is dropped.

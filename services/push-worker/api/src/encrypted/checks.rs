@@ -4,7 +4,7 @@
 use super::{BasicAuth, EncryptedSettings, Headers, OAuth2, Tls};
 use crate::SigningScheme;
 use hooks_core::FieldError;
-use hooks_http1::is_token;
+use hooks_http1::{is_hop_by_hop, is_token};
 use hooks_verify::{Message, Secret, Signer, SigningChanges};
 use std::collections::BTreeSet;
 use time::OffsetDateTime;
@@ -23,20 +23,6 @@ const MAX_PEM_BYTES: usize = 64 * 1024;
 /// The maximum size of a script's source text.
 const MAX_SCRIPT_BYTES: usize = 64 * 1024;
 
-/// Headers that users can't set, because they describe the connection or the framing of the body.
-/// The same applies to all `Proxy-…` headers.
-const CONNECTION_HEADERS: [&str; 10] = [
-    "accept-encoding",
-    "connection",
-    "content-length",
-    "expect",
-    "host",
-    "keep-alive",
-    "te",
-    "trailer",
-    "transfer-encoding",
-    "upgrade",
-];
 /// The token request parameters that `params` must not contain, because the relay sets them itself.
 const STANDARD_PARAMETERS: [&str; 4] = ["grant_type", "scope", "client_id", "client_secret"];
 
@@ -160,7 +146,7 @@ fn header_errors(headers: &Headers, signing_headers: &[String]) -> Vec<FieldErro
         let key = normalize_name(name);
         let message = if !is_token(name.as_bytes()) {
             "has an invalid name; use letters, digits and `-`, without spaces or a colon"
-        } else if CONNECTION_HEADERS.contains(&key.as_str()) || key.starts_with("proxy-") {
+        } else if is_hop_by_hop(key.as_bytes()) {
             "belongs to the connection and cannot be set; remove it"
         } else if key.starts_with("x-hooks-") {
             "names that start with X-Hooks- are reserved; use another name"

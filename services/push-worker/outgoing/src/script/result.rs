@@ -52,19 +52,10 @@ pub struct TransformedRequest {
 pub struct ChangedParts {
     /// Whether the method changed.
     pub method: bool,
-    /// Whether the path or query changed.
-    pub url: bool,
     /// Whether the bytes of the body changed.
     pub body: bool,
     /// The headers that were added, changed or removed, in lower case and sorted.
     pub headers: Vec<String>,
-}
-
-impl ChangedParts {
-    /// Whether anything changed.
-    pub fn any(&self) -> bool {
-        *self != Self::default()
-    }
 }
 
 /// Changes to headers, by lower-case name.
@@ -113,7 +104,6 @@ pub fn apply(
 
     let changed = ChangedParts {
         method: request.method != original.method,
-        url: url != *view.input.url,
         body: request.body != original.body,
         headers: changed_headers(original, &request),
     };

@@ -17,7 +17,7 @@ async fn adapter_changes_body_and_headers() {
         headers(&sent.request),
         ["Content-Type: application/json", "x-a: 1"]
     );
-    assert!(!sent.changed.url);
+    assert_eq!(sent.url.as_str(), "https://example.com/in?own=1");
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
 use crate::fixture::{Event, headers};
-use hooks_outgoing::script::{ErrorKind, MAX_BODY_BYTES};
+use hooks_outgoing::script::{ChangedParts, ErrorKind, MAX_BODY_BYTES};
 use std::io::Write;
 
 fn gzip(text: &[u8]) -> Event {
@@ -34,7 +34,8 @@ async fn unchanged_payload_keeps_its_bytes() {
 
             assert_eq!(sent.request.body, event.request.body);
             assert_eq!(sent.request.headers, event.request.headers);
-            assert!(!sent.changed.any());
+            assert_eq!(sent.url.as_str(), event.url);
+            assert_eq!(sent.changed, ChangedParts::default());
         }
     }
 }

@@ -1,5 +1,5 @@
 use crate::fixture::{Event, failure, handler, headers, runner};
-use hooks_outgoing::script::{ErrorKind, MAX_SCRIPT_BYTES, Outcome};
+use hooks_outgoing::script::{ChangedParts, ErrorKind, MAX_SCRIPT_BYTES, Outcome};
 use serde_json::{Value, json};
 
 #[tokio::test]
@@ -39,7 +39,10 @@ async fn script_sees_the_event_without_credentials() {
         ["Authorization: secret", "Cookie: secret", "X-Token: secret"]
     );
     assert_eq!(sent.request.target, "/in/eu?own=1&x=1&x=2&y=1&key=secret");
-    assert!(!event.sent("").await.changed.any());
+
+    let untouched = event.sent("").await;
+    assert_eq!(untouched.url.as_str(), event.url);
+    assert_eq!(untouched.changed, ChangedParts::default());
 }
 
 #[tokio::test]
@@ -66,7 +69,7 @@ async fn script_changes_method_url_and_headers() {
         ["X-Kept: 1", "X-Api-Key: 7", "X-B: new"]
     );
     assert!(sent.changed.method);
-    assert!(sent.changed.url);
+    assert_ne!(sent.url.as_str(), event.url);
     assert!(!sent.changed.body);
     assert_eq!(
         sent.changed.headers,

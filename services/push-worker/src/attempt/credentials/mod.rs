@@ -1,7 +1,6 @@
 //! Authenticates the relay to a receiver: with headers, a password, an OAuth2 token or a client
 //! certificate.
 
-mod basic_auth;
 mod oauth2;
 mod token;
 mod token_cache;
@@ -10,10 +9,10 @@ pub use token::{Token, TokenError};
 
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::network::Network;
-use basic_auth::basic;
 use hooks_core::{FieldError, Secret};
 use hooks_http1::{PemError, PemSettings, TlsClient};
 use hooks_push_api::encrypted::{BasicAuth, Headers, SecretText, Tls};
+use hooks_push_api::oauth2::ClientCredentials;
 use hooks_push_api::settings::SubscriptionSettings;
 use hooks_verify::mask::Secrets;
 use std::sync::Arc;
@@ -43,10 +42,11 @@ impl Credentials {
         let mut headers = settings.headers.clone().unwrap_or_default();
         let mut secrets = Secrets::default();
         if let Some(BasicAuth { username, password }) = &settings.basic_auth {
-            headers.insert(
-                "Authorization".to_owned(),
-                basic(username, password.expose()).into(),
-            );
+            let credentials = ClientCredentials {
+                id: username,
+                secret: password.expose(),
+            };
+            headers.insert("Authorization".to_owned(), credentials.basic(false).into());
             secrets.add(password.expose());
             secrets.add(&format!("{username}:{}", password.expose()));
         }

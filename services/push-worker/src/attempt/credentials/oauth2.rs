@@ -79,11 +79,11 @@ impl Client {
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Token, TokenError> {
-        let url = config
-            .policy
+        let policy = &config.push.delivery.policy;
+        let url = policy
             .check_url(&self.settings.token_url)
             .map_err(ResolveError::Blocked)?;
-        let resolving = config.policy.resolve(&url, &network.resolver);
+        let resolving = policy.resolve(&url, &network.resolver);
         let addresses = timeout_at(deadline, resolving)
             .await
             .map_err(|_| TokenError::Timeout)??;

@@ -272,8 +272,7 @@ impl Play<'_> {
                 .into_iter()
                 .partition(|claim| batch.events[&claim.event_key()].is_erased);
             for claim in &erased {
-                let ids = std::slice::from_ref(&claim.id);
-                store::cancel_erased(db, ids, &[claim.token])
+                store::cancel_erased(db, std::slice::from_ref(claim))
                     .await
                     .expect("cancelled");
             }
@@ -329,7 +328,7 @@ impl Play<'_> {
             return Ok(());
         };
 
-        store::release(&self.driver.claiming, &[claim.id], &[claim.token])
+        store::release(&self.driver.claiming, std::slice::from_ref(&claim))
             .await
             .expect("released");
         self.reference

@@ -5,7 +5,7 @@ use crate::support::again;
 use crate::support::rig::{Rig, SOURCE, settings_context, tester};
 use hooks_core::Secret;
 use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect, transaction};
-use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_filter::{Document, EventParts};
 use hooks_inspector_api::bulk_replay::BulkReplay;
 use hooks_inspector_api::events::ReplayTargets;
@@ -128,7 +128,8 @@ impl Operator {
                     retrying: None,
                 };
                 deliveries::cancel_backlog(db, actor, id).await?;
-                deliveries::cancel_pending(db, actor, scope, BATCH_SIZE).await?;
+                let state = DeliveryState::Pending;
+                deliveries::cancel_in_batches(db, actor, scope, state, BATCH_SIZE).await?;
             }
             Action::Replay(_) | Action::ReplayAll => self.replay_in_batches(events).await?,
             Action::Erase(_) | Action::EraseAll(_) => {

@@ -1,8 +1,6 @@
 //! Converts YAML to JSON. The YAML library is no longer maintained and may have to be replaced, so
 //! no other module uses it.
 
-mod duplicate;
-
 use crate::FieldError;
 use serde_json::{Map, Value};
 
@@ -34,11 +32,9 @@ pub fn parse(text: &str) -> Result<Value, YamlError> {
         });
     }
 
-    let tree: serde_yaml::Value = serde_yaml::from_str(text).map_err(|error| {
-        duplicate::find(text).unwrap_or_else(|| YamlError {
-            line: error.location().map(|at| at.line()),
-            error: without_value(&error.to_string()),
-        })
+    let tree: serde_yaml::Value = serde_yaml::from_str(text).map_err(|error| YamlError {
+        line: error.location().map(|at| at.line()),
+        error: without_value(&error.to_string()),
     })?;
     convert(tree).map_err(|error| YamlError {
         line: find_line(text, &error.field),
@@ -143,13 +139,14 @@ pub fn find_line(text: &str, path: &str) -> Option<usize> {
         .map(|part| part.split('[').next().unwrap_or(part))
         .peekable();
     let mut parent_indent: Option<usize> = None;
+    let mut child_column = None;
     let mut line_number = None;
 
     for (index, line) in text.lines().enumerate() {
         let Some(name) = keys.peek() else { break };
         let indent = line.len() - line.trim_start().len();
-        let body = line.trim_start().trim_start_matches("- ");
-        if body.is_empty() || body.starts_with('#') {
+        let body = line.trim_start().trim_start_matches("- ").trim_start();
+        if matches!(body, "" | "-" | "---") || body.starts_with('#') {
             continue;
         }
 
@@ -158,11 +155,18 @@ pub fn find_line(text: &str, path: &str) -> Option<usize> {
             break;
         }
 
+        // All children of a parent begin in the same column as the first. Other lines are deeper.
+        let column = line.len() - body.len();
+        if column != *child_column.get_or_insert(column) {
+            continue;
+        }
+
         if let Some(rest) = body.strip_prefix(*name)
             && rest.starts_with(':')
         {
             line_number = Some(index + 1);
-            parent_indent = Some(indent);
+            parent_indent = Some(column);
+            child_column = None;
             keys.next();
         }
     }
@@ -224,6 +228,47 @@ sources:
     #[test]
     fn missing_key_has_line_of_nearest_parent() {
         assert_eq!(find_line(TEXT, "sources.a.secret"), Some(3));
+    }
+
+    #[test]
+    fn deeper_key_with_the_same_name_is_ignored() {
+        let text = "\
+sources:
+  a:
+    retention: 1d
+retention: 2d
+list:
+  - inner:
+      url: x
+    url: y
+";
+
+        assert_eq!(find_line(text, "retention"), Some(4));
+        assert_eq!(find_line(text, "sources.retention"), Some(1));
+        assert_eq!(find_line(text, "list[0].url"), Some(8));
+    }
+
+    #[test]
+    fn duplicate_key_is_named_with_its_parent_and_without_its_values() {
+        for (text, expected) in [
+            (
+                "x: hush\nx: hush\n",
+                r#"YAML: duplicate entry with key "x""#,
+            ),
+            (
+                "a:\n  b:\n    x: hush\n    \"x\": hush\n",
+                r#"a.b: duplicate entry with key "x""#,
+            ),
+            (
+                "a:\n  - x: 1\n  - {x: hush, x: hush}\n",
+                r#"a[1]: duplicate entry with key "x""#,
+            ),
+        ] {
+            let message = parse(text).expect_err(text).error.to_string();
+
+            assert!(message.contains(expected), "{message}");
+            assert!(!message.contains("hush"), "{message}");
+        }
     }
 
     #[test]

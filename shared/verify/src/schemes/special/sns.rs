@@ -99,14 +99,35 @@ impl<'v> SnsMessage<'v> {
         )
     }
 
-    fn signed_text(&self) -> String {
-        let names: &[&str] = if self.is_confirmation() {
+    fn signed_names(&self) -> &'static [&'static str] {
+        if self.is_confirmation() {
             &CONFIRMATION
         } else {
             &NOTIFICATION
-        };
+        }
+    }
 
-        names
+    /// Rejects a message that can be read with other values than those that Amazon signed.
+    fn expect_unambiguous(&self) -> Result<(), Rejection> {
+        // The body itself is not signed, and a handler's parser may pick another member than we do.
+        for name in self.signed_names() {
+            if self.body.is_ambiguous(name) {
+                return Err(Rejection::malformed(format!(
+                    "the message has {name} more than once, or in another case"
+                )));
+            }
+        }
+
+        // Line breaks separate the signed fields. Moving `Subject` into the id would keep the
+        // signature valid, but make a new event.
+        if self.text("MessageId").is_some_and(|id| id.contains('\n')) {
+            return Err(Rejection::malformed("MessageId has a line break"));
+        }
+        Ok(())
+    }
+
+    fn signed_text(&self) -> String {
+        self.signed_names()
             .iter()
             .filter_map(|name| Some(format!("{name}\n{}\n", self.text(name)?)))
             .collect()
@@ -143,6 +164,8 @@ impl Sns {
         if message.kind != "Notification" && !message.is_confirmation() {
             return Err(Rejection::malformed("the message has an unknown Type"));
         }
+
+        message.expect_unambiguous()?;
         Ok(message)
     }
 }
@@ -214,11 +237,7 @@ impl Check for Sns {
             certificate.is_valid_at(now)
                 && certificate.verifies(hash, message.signed_text().as_bytes(), &signature)
         });
-        if !is_genuine {
-            return Err(Rejection::bad_signature(
-                "the message's signature does not match",
-            ));
-        }
+        Rejection::check(is_genuine, "the message's signature does not match")?;
 
         self.certificates.protect_from_eviction(url, now);
         Ok(Some(time))

@@ -1,6 +1,7 @@
 //! Twilio: an HMAC of the URL and, for form bodies, of all parameters in byte order. For other
 //! bodies the URL contains a digest of the body.
 
+use crate::handshake::OpenTexts;
 use crate::keys::algorithm::any_mac_matches;
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::{Hash, MacKey};
@@ -62,6 +63,13 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 }
 
 impl Twilio {
+    /// The texts that Twilio may have signed for this request, one for each spelling of the URL.
+    fn signed_texts(&self, view: &RequestView<'_>) -> Result<[Vec<u8>; 2], Rejection> {
+        let body = signed_body(view)?;
+        let addresses = spellings(&self.address.url(view.request.target));
+        Ok(addresses.map(|address| [address.as_bytes(), &body].concat()))
+    }
+
     /// The account's auth tokens as HMAC keys.
     fn token_keys(&self, hash: Hash) -> Vec<MacKey> {
         self.tokens
@@ -177,17 +185,22 @@ impl Check for Twilio {
     ) -> Result<Option<Duration>, Rejection> {
         let value = view.required_header(SIGNATURE)?;
         let keys = self.keys(view)?;
-        let body = signed_body(view)?;
         let offered = Encoding::Base64.decode(&value);
 
         let mut is_match = Choice::from(0);
-        for address in spellings(&self.address.url(view.request.target)) {
-            let text = [address.as_bytes(), &body].concat();
+        for text in self.signed_texts(view)? {
             is_match |= any_mac_matches(&keys, offered.as_slice(), &text);
         }
 
         Rejection::check(is_match.into(), "the signature does not match the secret")?;
         Ok(None)
+    }
+
+    fn covers_open_text(&self, open: &OpenTexts, view: &RequestView<'_>) -> bool {
+        let Ok(texts) = self.signed_texts(view) else {
+            return false;
+        };
+        texts.iter().any(|text| open.contains(|sink| sink(text)))
     }
 
     /// Signs the parameters of a form, and the digest of any other body.

@@ -2,7 +2,7 @@
 //! headers, because the inspector knows each source's scheme and masks all credentials.
 
 use super::Tool;
-use crate::client::{Inspector, RejectedLookup};
+use crate::client::Inspector;
 use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::{EventArgument, Limit, Source};
 use crate::commands::mcp::summary::{short, shortened};
@@ -283,10 +283,7 @@ impl Tool for ExplainRejection {
 
     async fn call(self, context: &Context) -> Result<Value> {
         let inspector = context.global.inspector()?;
-        let detail = match inspector.rejected_request(&self.source, self.id).await? {
-            RejectedLookup::Found(detail) => detail,
-            RejectedLookup::Missing(error) => return Err(error),
-        };
+        let detail = inspector.rejected_request(&self.source, self.id).await?;
 
         let rejected = &detail.rejected;
         Ok(json!({

@@ -2,12 +2,11 @@
 
 mod rejected;
 
-use crate::args::{Global, value};
+use crate::args::{ConfigFile, Global, value};
 use crate::error::{CommandError, Exit};
 use crate::output::{Colour, Paint, line, note, prose};
 use anyhow::Result;
 use hooks_core::Secret;
-use hooks_core::secrets::secret_file;
 use hooks_verify::doctor::{self, Case, Diagnosis};
 use hooks_verify::{ChallengeResponse, RecordedRequest, VerifierSettings};
 use serde_json::{Map, Value, json};
@@ -38,15 +37,8 @@ pub struct Args {
     /// Id of the rejected request [default: the newest]
     #[arg(value_name = "ID", conflicts_with_all = ["verifier", "secrets", "now"])]
     id: Option<i64>,
-    /// Configuration file
-    #[arg(
-        long,
-        env = "HOOKS_CONFIG",
-        default_value = "hooks.yaml",
-        value_name = "FILE",
-        hide_env = true
-    )]
-    config: PathBuf,
+    #[command(flatten)]
+    config: ConfigFile,
     /// For a source: verify with the secret in this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["verifier", "secrets", "now"])]
     secret_file: Option<PathBuf>,
@@ -82,7 +74,7 @@ async fn explain_rejected(global: &Global, args: &Args, source: &str) -> Result<
         .map(value::secret_file)
         .transpose()?;
 
-    let result = rejected::explain(global, source, args.id, &args.config, secret).await;
+    let result = rejected::explain(global, source, args.id, &args.config.path, secret).await;
     if let Err(error) = &result
         && !crate::error::is_silent(error)
         && args.file.is_file()
@@ -131,8 +123,8 @@ fn explain_file(global: &Global, args: &Args) -> Result<()> {
         settings.secrets = args
             .secrets
             .iter()
-            .map(|text| read_secret(text))
-            .collect::<Result<_>>()?;
+            .map(|text| value::read("--secret", text).map(Secret::from))
+            .collect::<Result<_, _>>()?;
     }
 
     let diagnosis = diagnose(&recorded, &settings, verification_time(args, &recorded)?)?;
@@ -179,24 +171,6 @@ fn read_recorded_request(args: &Args) -> Result<RecordedRequest> {
     RecordedRequest::read(&text).map_err(|error| {
         CommandError::usage(format!("{name} is not a recorded request: {error}")).into()
     })
-}
-
-/// Reads `--secret`: `@FILE`, `env:NAME` or the secret itself.
-fn read_secret(text: &str) -> Result<Secret> {
-    if let Some(path) = text.strip_prefix('@') {
-        let secret = secret_file::read(path).map_err(|error| {
-            CommandError::usage(format!("the secret's file {path} cannot be read: {error}"))
-        })?;
-        return Ok(secret);
-    }
-
-    match text.strip_prefix("env:") {
-        Some(name) => match std::env::var(name) {
-            Ok(text) => Ok(Secret::from(text)),
-            Err(_) => Err(CommandError::usage(format!("the variable {name} is not set")).into()),
-        },
-        None => Ok(Secret::from(text)),
-    }
 }
 
 fn verification_time(args: &Args, recorded: &RecordedRequest) -> Result<OffsetDateTime> {

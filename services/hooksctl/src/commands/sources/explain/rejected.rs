@@ -1,9 +1,9 @@
 //! Explains a rejected request that ingest has stored, through the inspector.
 
 use crate::args::Global;
+use crate::client::Inspector;
 use crate::client::definition::{Definition, DefinitionOrigin};
-use crate::client::{Inspector, RejectedLookup};
-use crate::error::{CommandError, Exit};
+use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::fields::{facts, json_line, optional, time};
 use crate::output::{
     Colour, Paint, cut_line, hooksctl, line, printable, prose, size, with_commands,
@@ -26,11 +26,11 @@ pub(crate) async fn explain(
     secret: Option<Secret>,
 ) -> Result<()> {
     let inspector = global.inspector()?;
-    let detail = match inspector.rejected_request(source, id).await? {
-        RejectedLookup::Found(detail) => detail,
-        RejectedLookup::Missing(error) => {
+    let detail = match inspector.rejected_request(source, id).await {
+        Err(error) if error.is_exit(Exit::NotFound) => {
             return Err(explain_missing(inspector, source, id, config, error).await);
         }
+        result => result?,
     };
 
     if global.json {

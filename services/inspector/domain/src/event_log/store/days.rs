@@ -29,14 +29,11 @@ pub async fn days(
 ) -> Result<Vec<Day>, StoreError> {
     // One extra day tells whether there is a next page.
     let limit = MAX_DAYS + 1;
-    let rows = db
-        .rows(query!(DAYS {
-            sources,
-            from,
-            to,
-            limit
-        }))
-        .await?;
-
-    rows.iter().map(|row| Ok(row.try_get("day")?)).collect()
+    let query = query!(DAYS {
+        sources,
+        from,
+        to,
+        limit
+    });
+    Ok(db.column(query).await?)
 }

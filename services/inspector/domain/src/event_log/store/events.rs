@@ -9,7 +9,6 @@ use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::Delivery;
-use hooks_subscribe_api::duplicates::{self, Duplicates};
 use std::cmp::{Ordering, Reverse};
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -376,18 +375,6 @@ pub async fn newest(
     Ok(events)
 }
 
-/// Reads the duplicates of an event.
-///
-/// # Errors
-/// If a statement fails.
-pub async fn duplicates(
-    db: &Connection,
-    source: &str,
-    sequence: i64,
-) -> Result<Duplicates, StoreError> {
-    Ok(duplicates::for_event(db, source, sequence).await?)
-}
-
 /// Counts the deliveries of each event, and returns a map keyed by source and sequence. Events
 /// without deliveries are left out. If `subscription_id` is given, only that subscription's
 /// deliveries count.
@@ -505,6 +492,5 @@ pub async fn last_before(
     source: &str,
     at: Option<OffsetDateTime>,
 ) -> Result<Option<i64>, StoreError> {
-    let row = db.row(query!(LAST_BEFORE { source, at })).await?;
-    Ok(row.map(|row| row.get("sequence")))
+    Ok(db.find_value(query!(LAST_BEFORE { source, at })).await?)
 }

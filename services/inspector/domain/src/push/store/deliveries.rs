@@ -376,8 +376,7 @@ pub async fn ids_by_event(
     source: &str,
     sequence: i64,
 ) -> Result<Vec<DeliveryId>, StoreError> {
-    let rows = db.rows(query!(FOR_EVENT { source, sequence })).await?;
-    rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
+    Ok(db.column(query!(FOR_EVENT { source, sequence })).await?)
 }
 
 /// Finds out which of the subscriptions skipped this event because their backlog was cancelled.
@@ -397,11 +396,7 @@ pub async fn skipped_by(
         subscription_ids,
         sequence
     });
-
-    let rows = db.rows(query).await?;
-    rows.iter()
-        .map(|row| Ok(row.try_get("subscription_id")?))
-        .collect()
+    Ok(db.column(query).await?)
 }
 
 /// Reads the newest attempts of these deliveries, newest first, each with the id of its delivery.
@@ -445,31 +440,26 @@ pub struct CancelScope<'a> {
     pub retrying: Option<bool>,
 }
 
-/// Counts the failed deliveries in a scope.
+/// Counts the pending or failed deliveries in a scope.
 ///
 /// # Errors
 /// If a statement fails.
-pub async fn count_failed(
+pub async fn plan_cancel(
     db: &Connection,
     scope: CancelScope<'_>,
+    state: DeliveryState,
 ) -> Result<CancelPlan, StoreError> {
-    let query = query!(COUNT_FAILED {
-        subscription_id: scope.subscription_id,
-        source: scope.source,
-        from: scope.from,
-        until: scope.until
-    });
-    Ok(db.one(query).await?)
-}
+    // Each state has its own statement, which fits its partial index.
+    if state == DeliveryState::Failed {
+        let query = query!(COUNT_FAILED {
+            subscription_id: scope.subscription_id,
+            source: scope.source,
+            from: scope.from,
+            until: scope.until
+        });
+        return Ok(db.one(query).await?);
+    }
 
-/// Counts the pending deliveries in a scope.
-///
-/// # Errors
-/// If a statement fails.
-pub async fn count_pending(
-    db: &Connection,
-    scope: CancelScope<'_>,
-) -> Result<CancelPlan, StoreError> {
     let query = query!(COUNT_PENDING {
         retrying: scope.retrying,
         subscription_id: scope.subscription_id,

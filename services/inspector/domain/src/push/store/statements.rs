@@ -9,14 +9,12 @@ hooks_core::statements! {
 
     pub(crate) ROTATE_SECRET = include_str!("rotate_secret.sql");
 
-    /// The encrypted secrets and the signing scheme of one subscription, or of all if `$id` is
-    /// null.
+    /// The encrypted secret and the signing scheme of a subscription, and whether its previous
+    /// secret is still valid.
     pub(crate) SECRETS =
-        "select id, secret, previous_secret, signing,
+        "select secret, signing,
              coalesce(previous_secret_until > clock_timestamp(), false) as previous_holds
-         from hooks_relay.subscriptions
-         where ($id::text is null or id = $id) and deleted_at is null
-         order by id";
+         from hooks_relay.subscriptions where id = $id and deleted_at is null";
 
     /// The encrypted settings of the given subscriptions.
     pub(crate) ENCRYPTED_SETTINGS =

@@ -88,8 +88,7 @@ pub async fn activity(
 /// # Errors
 /// If the statement fails.
 pub async fn open_requests(db: &Connection, id: &SubscriptionId) -> Result<i64, StoreError> {
-    let row = db.row(query!(OPEN_REQUESTS { id })).await?;
-    Ok(row.map_or(0, |row| row.get("requests")))
+    Ok(db.value(query!(OPEN_REQUESTS { id })).await?)
 }
 
 /// A subscription as lists show it.

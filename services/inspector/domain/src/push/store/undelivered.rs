@@ -163,8 +163,7 @@ pub async fn have_delivery(
     });
 
     let mut answers = vec![false; pairs.len()];
-    for row in db.rows(query).await? {
-        let place: i64 = row.try_get("place")?;
+    for place in db.column::<i64>(query).await? {
         answers[place as usize - 1] = true;
     }
     Ok(answers)
@@ -179,11 +178,9 @@ pub async fn with_replays_from(
     subscription_ids: &[&SubscriptionId],
     sources: &[String],
 ) -> Result<Vec<SubscriptionId>, StoreError> {
-    let rows = db
-        .rows(query!(WITH_REPLAYS_FROM {
-            subscription_ids,
-            sources
-        }))
-        .await?;
-    rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
+    let query = query!(WITH_REPLAYS_FROM {
+        subscription_ids,
+        sources
+    });
+    Ok(db.column(query).await?)
 }

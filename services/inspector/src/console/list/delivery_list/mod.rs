@@ -12,6 +12,7 @@ use super::causes::Causes;
 use super::count::NewestUndelivered;
 use super::empty;
 use super::page::{ListPage, PAGE_ROWS};
+use super::query_bar::hidden_fields;
 use super::tabs::ListSummary;
 use super::view::ListView;
 use crate::console::deliveries::retried::{RETRIED, path_with_outcome};
@@ -62,9 +63,7 @@ pub(super) fn render(
         form.listing.picking id="deliveries" autocomplete="off" method="get"
             action="/deliveries/retry"
         {
-            @for param in Param::FILTERS { @if let Some(value) = view.address.get(param) {
-                input type="hidden" name=(param.name()) value=(value);
-            } }
+            (hidden_fields(&view.address))
             @if !items.is_empty() || next.is_some() { (toolbar.render(view, has_selectable)) }
             div.rows id="rows" {
                 ol { @for entry in items { (row::render(view, entry, deliveries, &page.titles, open)) } }

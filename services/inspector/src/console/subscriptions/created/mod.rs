@@ -9,7 +9,7 @@ mod verification;
 use super::{alerts, new_subscription};
 use crate::console::parts::facts::FactColumns;
 use crate::console::parts::guide::test_command;
-use crate::event_log::preview_row::PreviewRow;
+use crate::event_log::titles::PreviewRow;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{listed_url, try_new};
@@ -49,7 +49,7 @@ pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
 
     match new_subscription::create(&context, &form).await {
         Ok((subscription, secret)) => Ok(page(&context, &subscription, &secret, &form).await),
-        Err(error) if error.status() < 500 => {
+        Err(error) if error.is_client_error() => {
             new_subscription::page(&context, &form, Some(error)).await
         }
         Err(error) => Err(error),

@@ -4,6 +4,7 @@ use super::input::FormInput;
 use crate::console::subscriptions::{destination, retry_schedule};
 use crate::ui::fields::filter_text;
 use crate::ui::task::{command, section};
+use crate::ui::wording::json_text;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::shell::{can_quote, quoted};
 use hooks_push_api::encrypted::{EncryptedSetting, MASK};
@@ -124,25 +125,19 @@ fn options(name: &str, value: &Value) -> Vec<String> {
             &flag,
             &retry_schedule::write(Some(value)).replace(' ', ""),
         )],
-        ("start", _) => vec![option("after", &text(value))],
+        ("start", _) => vec![option("after", &json_text(value))],
         ("ordering_key", Value::Array(fields)) => fields
             .iter()
-            .map(|field| option(&flag, &text(field)))
+            .map(|field| option(&flag, &json_text(field)))
             .collect(),
         (_, Value::Array(items)) if items.is_empty() => vec![option("unset", name)],
         (_, Value::Array(items)) => {
-            let texts: Vec<String> = items.iter().map(text).collect();
+            let texts: Vec<String> = items.iter().map(json_text).collect();
             vec![option(&flag, &texts.join(","))]
         }
         (_, Value::Bool(true)) => vec![format!("--{flag}")],
-        _ => vec![option(&flag, &text(value))],
+        _ => vec![option(&flag, &json_text(value))],
     }
-}
-
-fn text(value: &Value) -> String {
-    value
-        .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned)
 }
 
 fn option(flag: &str, value: &str) -> String {

@@ -83,7 +83,7 @@ impl<'v> AppStoreToken<'v> {
         let text = text.ok_or_else(|| missing().with_advice(NOT_VERSION_2))?;
 
         // The body itself is not signed, and a handler's parser may pick another token than we do.
-        if body.count_members(is_token_member) > 1 {
+        if body.is_ambiguous(TOKEN_MEMBER) {
             return Err(Rejection::malformed(format!(
                 "the body has {TOKEN_MEMBER} more than once"
             )));
@@ -150,13 +150,6 @@ impl<'v> AppStoreToken<'v> {
             intermediate: certificate("1")?,
         })
     }
-}
-
-/// Whether a handler's JSON parser might treat this name as [`TOKEN_MEMBER`]. Go's parser ignores
-/// case, and even matches `ſ` (long s) with `s`.
-fn is_token_member(name: &str) -> bool {
-    let letters = name.chars().flat_map(char::to_uppercase);
-    letters.eq(TOKEN_MEMBER.chars().flat_map(char::to_uppercase))
 }
 
 /// The claim `signedDate` as a duration since 1970. Apple's libraries do not require it.

@@ -1,4 +1,9 @@
--- Like list_newest.sql, but oldest first.
+-- Lists a source's events between two sequences. Reads one partition and no bodies.
+-- list.rs appends the order and the limit.
+--
+-- $provider_id, $event_id and $event_type are optional filters, which null switches off. $event_id
+-- matches only events without a provider's id. The index on `provider_id` is used only if $event_id
+-- is null.
 select sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
     body_sha256, octet_length(body)::bigint as body_bytes, host(remote_addr) as remote_addr,
     octet_length(headers)::bigint as header_bytes
@@ -18,5 +23,3 @@ where source = $source
         -- Escapes the wildcards of `like`, and then turns each `*` into `%`.
         where listed_type
             like replace(regexp_replace(trim(pattern), '[\\%_]', '\\\&', 'g'), '*', '%')))
-order by sequence
-limit $max_rows::bigint
