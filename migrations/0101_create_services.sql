@@ -25,11 +25,11 @@ create table hooks_relay.service_instances (
     -- The `service`, such as `ingest`, and the `version` of its program.
     service text not null,
     version text not null,
+    -- The hash of the process's hooks.yaml.
+    config_hash text not null,
     -- `started_at` is the first heartbeat, and `seen_at` the last one.
     started_at timestamptz not null,
     seen_at timestamptz not null,
-    -- The hash of the process's hooks.yaml.
-    config_hash text not null,
     -- The revision of the managed sources that the process serves. Null until it has loaded them.
     revision bigint,
     -- The process connects as this database `role`, with at most `max_connections`.

@@ -174,10 +174,10 @@ create table hooks_relay.listeners (
     instance uuid not null,
     token_id uuid not null,
     source text not null,
-    -- The listener has been connected `since` this time. At `seen_at`, it had reached `cursor`.
+    -- The listener has been connected `since` this time, and had reached `cursor` at `seen_at`.
     since timestamptz not null,
-    seen_at timestamptz not null,
     cursor bigint not null,
+    seen_at timestamptz not null,
     -- If the listener is a forwarder that reports results: its target's scheme, host and port.
     forward_target text
 ) with (fillfactor = 50);

@@ -371,12 +371,12 @@ create table hooks_relay.attempt_totals (
     subscription_id text collate "C" not null,
     minutes int not null,
     starts_at timestamptz not null,
-    -- How many attempts `succeeded` and `failed`, and how many `seconds` they took together.
+    -- How many attempts `succeeded` and `failed`, and how many failures were `unsent`.
     succeeded bigint not null,
     failed bigint not null,
-    seconds double precision not null,
-    -- The failures before a request was sent.
     unsent bigint not null,
+    -- The total duration of the attempts.
+    seconds double precision not null,
     -- Their events arrived between `first_received_at` and `last_received_at`. A bar links to that
     -- part of the list of events.
     first_received_at timestamptz not null,
