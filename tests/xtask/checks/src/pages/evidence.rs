@@ -89,10 +89,34 @@ fn is_published_event(preset: &str, name: &str) -> bool {
     })
 }
 
+/// The README says how many presets have each kind of evidence.
+fn check_readme(entries: &BTreeMap<String, Evidence>) -> Result<(), String> {
+    let (mut tested, mut examples, mut documented) = (0, 0, 0);
+    for evidence in entries.values() {
+        match evidence {
+            Evidence::Program { .. } | Evidence::Sdk { .. } => tested += 1,
+            Evidence::Example { .. } => examples += 1,
+            Evidence::Documentation => documented += 1,
+            Evidence::NoProvider => {}
+        }
+    }
+
+    let readme = read("README.md");
+    let claims = [
+        format!("{} presets", tested + examples + documented),
+        format!("{tested} against the official SDK"),
+        format!("{examples} against a published example"),
+    ];
+    match claims.iter().find(|claim| !readme.contains(*claim)) {
+        Some(claim) => Err(format!("README.md must say \"{claim}\"")),
+        None => Ok(()),
+    }
+}
+
 pub fn check() -> Findings {
     let mut entries = all();
 
-    let mut findings = Findings::new();
+    let mut findings = Findings::from_iter(check_readme(&entries).err());
     for preset in presets().filter(|preset| !preset.is_synonym) {
         let name = preset.name;
         match entries.remove(name) {
