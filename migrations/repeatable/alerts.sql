@@ -182,14 +182,14 @@ create or replace function hooks_relay.system_event_text(
         end
 $$;
 
--- The field `text` of a system event: its message and its time, without the link. For the alerts of
+-- The message and the time with which the field `text` of a system event begins. For the alerts of
 -- incidents, the inspector writes the message itself and passes it as `data.text`.
 create or replace function hooks_relay.dated_text(
     type text, name text, occurrences int, data jsonb, stored_at timestamptz
 ) returns text
     language sql stable as $$
     select translate(
-        -- Include the time, because a chat that was down shows only when the message arrived.
+        -- Include the time, because a chat shows the time of arrival, which is late if it was down.
         format(
             '%s (%s UTC)',
             coalesce(data->>'text', hooks_relay.system_event_text(type, name, occurrences, data)),
@@ -203,8 +203,8 @@ create or replace function hooks_relay.dated_text(
 $$;
 
 -- Appends an event to `hooks.system` and returns its sequence, which becomes the *head* of that
--- source (log.sql). After a promotion, it stores nothing and returns null until ingest has called
--- `raise_heads()`. `subject` is the id of a subscription, or the name of a source.
+-- source (log.sql). After a standby is promoted, it stores nothing and returns null until ingest
+-- has called `raise_heads()`. `subject` is the id of a subscription, or the name of a source.
 create or replace function hooks_relay.store_system_event(
     subject text, type text, event_id text, data jsonb, occurrences int, public_url text
 ) returns bigint
@@ -216,7 +216,7 @@ declare
     content bytea;
 begin
     -- After a restore, don't wait for ingest to raise the heads. The restore may have brought back
-    -- a wrong secret, so that ingest stores no event and never raises them.
+    -- a wrong secret, in which case ingest stores no event and never raises them.
     if (select database_id <> hooks_relay.current_database_id() from hooks_relay.log_state) then
         perform hooks_relay.raise_heads();
     end if;
@@ -419,8 +419,8 @@ revoke execute on function hooks_relay.append_system_event from public;
 -- Outages of the database (ADR 27) ----------------------------------------------------------------
 
 -- Why ingest cannot store events now. The server may be rejecting all writes, so each ingest
--- process reports the cause in the `application_name` of a session instead of in a table. Only
--- sessions of ingest's role count, which is recognised by its right to call `report_outage`.
+-- process reports the cause in the `application_name` of a session instead of in a table. A
+-- session is counted only if its role may call `report_outage`, because that identifies ingest.
 create or replace view hooks_relay.store_problems as
 select split_part(application_name, ': ', 2) as problem, count(*) as processes
 from pg_stat_activity

@@ -48,7 +48,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Syncs a file and its name. This is for a file that the caller has written directly, because it
 /// is too large for [`write()`].
-pub fn finish(file: &File, path: &Path) -> io::Result<()> {
+pub fn sync_file_and_name(file: &File, path: &Path) -> io::Result<()> {
     files::sync(file)?;
     sync_name(path)
 }
@@ -94,6 +94,6 @@ mod tests {
     #[test]
     fn device_that_cannot_sync_is_no_error() {
         let path = Path::new("/dev/null");
-        finish(&File::open(path).expect("opened"), path).expect("finished");
+        sync_file_and_name(&File::open(path).expect("opened"), path).expect("finished");
     }
 }

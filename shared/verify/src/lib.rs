@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 // A source's `verifier` is a declarative scheme or the name of a preset, which is itself such a
-// scheme. It is compiled into a [`Verifier`] once, when the configuration is read.
+// scheme. The setting is compiled into a [`Verifier`] once, when the configuration is read.
 //
 // Callers rely on the order of checks, which the README lists. The time is checked last, so that a
 // forger learns nothing about this machine's clock.

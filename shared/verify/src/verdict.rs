@@ -1,7 +1,6 @@
 //! The result of verifying a request.
 
 use crate::Secret;
-use crate::config::fields::config_name;
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::time::Duration;
@@ -87,7 +86,10 @@ impl DuplicatePolicy {
 
     /// The value for `duplicates` in the configuration.
     pub fn as_str(self) -> &'static str {
-        config_name(&Self::NAMES, self)
+        Self::NAMES
+            .iter()
+            .find(|(_, policy)| *policy == self)
+            .map_or("", |(name, _)| name)
     }
 }
 

@@ -5,7 +5,8 @@ use crate::error::{CommandError, Exit};
 use crate::output::fields::json_line;
 use crate::output::problems::{all_clear, mark, next_command, plain, print_errors, show_command};
 use crate::output::{
-    Colour, Paint, age, labelled, line, printable, prose, see_also, shortened, stdout_width, step,
+    Colour, Paint, age, labelled, labelled_command, line, printable, prose, see_also, shortened,
+    stdout_width,
 };
 use anyhow::Result;
 use console::{Alignment, measure_text_width, pad_str};
@@ -113,7 +114,7 @@ fn print_advice(problem: &Problem) -> Result<()> {
     prose(&format!("{name}: {}", plain(text.trim())))?;
 
     if let Some(command) = next_command(problem, None) {
-        line(&step("Next step", &command))?;
+        line(&labelled_command("Next step", &command))?;
     }
     Ok(())
 }

@@ -30,8 +30,8 @@ pub fn url() -> Option<Secret> {
     }
 }
 
-/// The keys that encrypt secrets in that database. Uses the keys of `hooksctl dev` only if the
-/// environment sets no keys and names no other database.
+/// The keys that encrypt secrets in the database that [`url`] names. Uses the keys of `hooksctl
+/// dev` only if the environment sets no keys and names no other database.
 pub fn keyring() -> Result<Keyring> {
     let dev_keys = dev_keys_file();
     Keyring::required(&|name: &str| match &dev_keys {
@@ -93,7 +93,7 @@ pub(crate) async fn connect_to(
 /// Connects, and fails unless this build supports the database's schema.
 pub(crate) async fn connect_checked(options: ConnectionOptions) -> Result<Connection> {
     let connection = connect(options).await?;
-    match check_schema(&connection).await.map_err(failed)? {
+    match check_schema(&connection).await.map_err(statement_error)? {
         SchemaState::Fits => Ok(connection),
         state => {
             let message = state.problem(hooksctl!("migrate")).unwrap_or_default();
@@ -103,7 +103,7 @@ pub(crate) async fn connect_checked(options: ConnectionOptions) -> Result<Connec
 }
 
 /// Turns the error of a statement into one with the right exit code.
-pub fn failed(error: tokio_postgres::Error) -> anyhow::Error {
+pub fn statement_error(error: tokio_postgres::Error) -> anyhow::Error {
     let cause = describe(&error);
     let command_error = match failure_kind(&error) {
         FailureKind::Lost => {

@@ -1,7 +1,7 @@
 //! The *repeatable files* in `migrations/repeatable/` define functions, views and triggers. Unlike
 //! a migration, such a file is applied again whenever it changes (ADR 28).
 
-use super::{failed, store};
+use super::{statement_error, store};
 use anyhow::{Result, bail};
 use hooks_core::db::{Connection, FailureKind, failure_kind, transaction};
 use hooks_core::query;
@@ -73,7 +73,10 @@ pub(crate) async fn changed_files(
     files: &[RepeatableFile],
 ) -> Result<Vec<RepeatableFile>> {
     let query = "select path, checksum from hooks_relay.repeatable_files";
-    let rows = connection.query(query, &[]).await.map_err(failed)?;
+    let rows = connection
+        .query(query, &[])
+        .await
+        .map_err(statement_error)?;
     let applied: Vec<(&str, String)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
 
     Ok(files
@@ -89,7 +92,10 @@ pub(crate) async fn install_helpers(connection: &Connection) -> Result<Vec<Strin
         path text primary key,
         checksum text not null,
         applied_at timestamptz not null default now())";
-    connection.batch_execute(create).await.map_err(failed)?;
+    connection
+        .batch_execute(create)
+        .await
+        .map_err(statement_error)?;
 
     apply(connection, HELPERS, "").await
 }
@@ -130,9 +136,8 @@ async fn apply(
     let started = Instant::now();
     while let Err(error) = transaction(connection, try_apply(connection, &files, final_sql)).await {
         if failure_kind(&error) != FailureKind::Contended {
-            return Err(
-                failed(error).context("the functions, views and grants failed; they are unchanged")
-            );
+            return Err(statement_error(error)
+                .context("the functions, views and grants failed; they are unchanged"));
         }
         if started.elapsed() > MAX_BUSY_TIME {
             bail!(

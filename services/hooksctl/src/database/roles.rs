@@ -2,7 +2,7 @@
 //! database, so every installation on a server needs its own roles. A `comment on role` on the
 //! owner role records the database to which they belong.
 
-use super::{failed, store};
+use super::{statement_error, store};
 use crate::error::CommandError;
 use crate::output::{counted, hooksctl, with_commands};
 use anyhow::Result;
@@ -106,7 +106,10 @@ impl Ownership {
             left join pg_tables on schemaname = 'hooks_relay' and tablename = 'schema_versions'
             left join pg_roles as owner on owner.rolname = pg_tables.tableowner
             where me.rolname = current_user";
-        let row = connection.query_one(query, &[]).await.map_err(failed)?;
+        let row = connection
+            .query_one(query, &[])
+            .await
+            .map_err(statement_error)?;
         let may_create_roles: bool = row.get(0);
         let owner: Option<String> = row.get(1);
         let owner_is_group: Option<bool> = row.get(2);
@@ -203,7 +206,7 @@ impl Roles {
         let row = connection
             .row(query!(store::FOREIGN_ROLES { owner, logins }))
             .await
-            .map_err(failed)?;
+            .map_err(statement_error)?;
         let Some(names) = row.and_then(|row| row.get::<_, Option<String>>("names")) else {
             return Ok(());
         };
@@ -224,7 +227,7 @@ impl Roles {
                 comment: OWNER_COMMENT
             }))
             .await
-            .map_err(failed)?;
+            .map_err(statement_error)?;
         let Some(databases) = row.and_then(|row| row.get::<_, Option<String>>("databases")) else {
             return Ok(());
         };
@@ -295,7 +298,7 @@ impl Roles {
                  run `grant {roles} to YOUR_USER with admin option`"
             );
         }
-        failed(error).context(message)
+        statement_error(error).context(message)
     }
 
     async fn create_in_transaction(
@@ -460,7 +463,7 @@ async fn is_member(connection: &Connection, role: &str) -> Result<bool> {
     let row = connection
         .query_one(query, &[&role])
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
     Ok(row.get(0))
 }
 

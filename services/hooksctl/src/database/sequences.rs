@@ -1,7 +1,7 @@
 //! Repairs PostgreSQL's sequences. Logical replication copies rows but not the values of sequences,
 //! so the copy would assign ids that are already in use.
 
-use super::{failed, store};
+use super::{statement_error, store};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
@@ -25,7 +25,7 @@ pub(crate) async fn lagging(connection: &Connection) -> Result<Vec<LaggingSequen
     let sequences: Vec<Sequence> = connection
         .list(query!(store::SEQUENCES))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     let mut lagging_sequences = Vec::new();
     for Sequence {
@@ -41,7 +41,11 @@ pub(crate) async fn lagging(connection: &Connection) -> Result<Vec<LaggingSequen
              from (select max({column_name}) as highest from {table_name}) used, {name} sequence
              where used.highest >= sequence.last_value + sequence.is_called::int"
         );
-        if let Some(row) = connection.query_opt(&query, &[]).await.map_err(failed)? {
+        if let Some(row) = connection
+            .query_opt(&query, &[])
+            .await
+            .map_err(statement_error)?
+        {
             lagging_sequences.push(LaggingSequence {
                 name,
                 highest_used: row.get(0),
@@ -61,7 +65,7 @@ pub(crate) async fn raise(connection: &Connection) -> Result<Vec<String>> {
                 highest_used: sequence.highest_used
             }))
             .await
-            .map_err(failed)?;
+            .map_err(statement_error)?;
         names.push(sequence.name);
     }
     Ok(names)

@@ -3,7 +3,7 @@
 use super::console::Console;
 use super::secrets::{Passwords, Tokens};
 use crate::database::roles::RoleOptions;
-use crate::database::{connect, connect_to, failed, migrations, store};
+use crate::database::{connect, connect_to, migrations, statement_error, store};
 use crate::discovery::DevFolder;
 use anyhow::Result;
 use hooks_core::config::SYSTEM_SOURCE;
@@ -123,7 +123,7 @@ async fn add_managed_scopes(connection: &Connection, tokens: &[&Secret]) -> Resu
         .run(query!(store::ADD_MANAGED_SCOPES { secret_hashes }))
         .await
         .map(drop)
-        .map_err(failed)
+        .map_err(statement_error)
 }
 
 /// Stores a token that publishes to one source, for Compose in development. The token is derived
@@ -160,7 +160,7 @@ async fn store_token(
             secret_hash: token::hash(token.expose_secret())
         }))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
     Ok(())
 }
 
@@ -170,7 +170,7 @@ pub(crate) async fn major_version(url: &Secret) -> Result<u32> {
         .await?
         .query_one("select current_setting('server_version_num')::int", &[])
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     // Version 15.6 has the number 150006.
     let version_number: i32 = row.get(0);

@@ -58,11 +58,11 @@ impl ProcessRegistry {
 /// certainly one of those services.
 pub(crate) async fn stop(folder: &Folder, console: Console) {
     let text = folder.read(FILE).ok().flatten().unwrap_or_default();
-    let marker = folder.path().display().to_string();
+    let hooks_folder_path = folder.path().display().to_string();
     let orphans: Vec<ProcessIdentity> = text
         .lines()
         .filter_map(ProcessIdentity::from_line)
-        .filter(|process| process.is_still_running(&marker))
+        .filter(|process| process.is_still_running(&hooks_folder_path))
         .collect();
 
     for orphan in &orphans {
@@ -76,12 +76,12 @@ pub(crate) async fn stop(folder: &Folder, console: Console) {
     let deadline = Instant::now() + STOP_TIMEOUT;
     while orphans
         .iter()
-        .any(|orphan| orphan.is_still_running(&marker))
+        .any(|orphan| orphan.is_still_running(&hooks_folder_path))
     {
         if Instant::now() >= deadline {
             for orphan in orphans
                 .iter()
-                .filter(|orphan| orphan.is_still_running(&marker))
+                .filter(|orphan| orphan.is_still_running(&hooks_folder_path))
             {
                 signal(orphan.pid, Signal::KILL);
             }

@@ -159,7 +159,7 @@ impl Dev {
         let common = CommonSettings {
             config: self.config.clone(),
             folder: self.config.parent().unwrap_or(Path::new("/")).to_owned(),
-            marker: self.folder.path().display().to_string(),
+            hooks_folder_path: self.folder.path().display().to_string(),
             base_port: self.base_port,
             secret_keys,
             maintenance_url: url_for("maintenance")?,

@@ -64,7 +64,7 @@ pub struct CommonSettings {
     pub folder: PathBuf,
     /// The path of `.hooks`. Each service gets it in its environment, so that a later `dev` can
     /// recognise leftover processes of this folder.
-    pub marker: String,
+    pub hooks_folder_path: String,
     pub base_port: u16,
     pub secret_keys: Secret,
     pub maintenance_url: Secret,
@@ -77,7 +77,7 @@ pub struct CommonSettings {
 #[derive(Debug)]
 struct RunningService {
     name: &'static str,
-    announced: watch::Receiver<Option<ServiceAddresses>>,
+    addresses: watch::Receiver<Option<ServiceAddresses>>,
     reload: mpsc::Sender<ConfigChange>,
     task: JoinHandle<()>,
 }
@@ -142,13 +142,13 @@ impl Services {
             let database_url = url_for(&name.replace('-', "_"))?;
             let plan = launch_plan(service, programs, common, database_url);
 
-            let (announced, announcements) = watch::channel(None);
+            let (address_sender, addresses) = watch::channel(None);
             let (reload, requests) = mpsc::channel(MAX_QUEUED_RELOADS);
             let mut supervisor = Supervisor {
                 plan,
                 console,
                 registry: registry.clone(),
-                announced,
+                address_sender,
                 reload: requests,
                 longest_drain: longest_drain.subscribe(),
             };
@@ -157,8 +157,8 @@ impl Services {
             let task = if name == "inspector" {
                 // The inspector needs the addresses of ingest and subscribe, the first two
                 // services.
-                let ingest = running[0].announced.clone();
-                let subscribe = running[1].announced.clone();
+                let ingest = running[0].addresses.clone();
+                let subscribe = running[1].addresses.clone();
                 let variables = address_variables(ingest, subscribe);
                 tokio::spawn(async move {
                     supervisor.plan.env.extend(variables.await);
@@ -170,7 +170,7 @@ impl Services {
 
             running.push(RunningService {
                 name,
-                announced: announcements,
+                addresses,
                 reload,
                 task,
             });
@@ -185,7 +185,7 @@ impl Services {
     /// The addresses of a service, once it has logged them.
     pub fn addresses_of(&self, name: &str) -> Option<ServiceAddresses> {
         let service = self.running.iter().find(|service| service.name == name)?;
-        *service.announced.borrow()
+        *service.addresses.borrow()
     }
 
     /// Waits until every service is ready, for at most `limit`. Returns a line with the name and
@@ -200,7 +200,7 @@ impl Services {
         loop {
             let mut late_services = Vec::new();
             for service in &self.running {
-                let announced = *service.announced.borrow();
+                let announced = *service.addresses.borrow();
                 if let Err(reason) = check_ready(&http, announced).await {
                     late_services.push(format!("{}: {reason}", service.name));
                 }
@@ -267,7 +267,7 @@ fn launch_plan(
     let name = service.name;
     let mut env = vec![
         (service.database_variable, database_url),
-        (FOLDER, Secret::from(common.marker.as_str())),
+        (FOLDER, Secret::from(common.hooks_folder_path.as_str())),
         ("HOOKS_SECRET_KEYS", common.secret_keys.clone()),
     ];
 

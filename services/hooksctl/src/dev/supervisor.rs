@@ -58,7 +58,7 @@ pub struct Supervisor {
     pub plan: LaunchPlan,
     pub console: Console,
     pub registry: ProcessRegistry,
-    pub announced: watch::Sender<Option<ServiceAddresses>>,
+    pub address_sender: watch::Sender<Option<ServiceAddresses>>,
     pub reload: mpsc::Receiver<ConfigChange>,
     pub longest_drain: watch::Receiver<Duration>,
 }
@@ -220,7 +220,7 @@ impl Supervisor {
     fn relay_output(&self, pipe: impl AsyncRead + Unpin + Send + 'static) {
         let name = self.plan.name;
         let console = self.console;
-        let announced = self.announced.clone();
+        let announced = self.address_sender.clone();
 
         tokio::spawn(async move {
             let mut reader = BufReader::new(pipe);
@@ -241,7 +241,7 @@ impl Supervisor {
     /// Returns the ports to listen on. With `--ports 0`, a restarted service keeps the ports that
     /// the system chose at its first start.
     fn ports(&self) -> Ports {
-        match *self.announced.borrow() {
+        match *self.address_sender.borrow() {
             Some(announced) if self.plan.ports.listen == 0 => Ports {
                 listen: announced.address.port(),
                 admin: announced.admin.port(),
@@ -253,7 +253,7 @@ impl Supervisor {
     /// Waits until the process ends, or stops it for a rebuild, a reload or the shutdown.
     async fn watch(&mut self, mut child: Child, shutdown: &CancellationToken) -> ProcessEnd {
         let pid = child.id().map(|pid| pid as i32);
-        let announcements = self.announced.subscribe();
+        let announcements = self.address_sender.subscribe();
 
         loop {
             tokio::select! {

@@ -42,7 +42,7 @@ use crate::platform::terminal;
 use std::io::Write;
 
 /// The distance in characters between the longest label and its command, including the colon.
-const PURPOSE_GAP: usize = 5;
+const LABEL_GAP: usize = 5;
 
 /// Prints one line of data.
 pub fn line(text: &str) -> anyhow::Result<()> {
@@ -74,7 +74,7 @@ pub fn labelled(label: &str, text: &str) -> anyhow::Result<()> {
 
 /// Formats a command after a label that says what it is for, as in `Retry it:   hooksctl …`. If
 /// both do not fit into one line, the command gets its own line.
-pub fn step(purpose: &str, command: &Hint) -> String {
+pub fn labelled_command(purpose: &str, command: &Hint) -> String {
     let command = Paint::stdout().paint(Colour::Strong, &command.to_string());
     let text = format!("{purpose}:   {command}");
 
@@ -153,7 +153,7 @@ pub fn with_commands(message: &str, commands: &[(&str, &Hint)]) -> String {
         .map(|(purpose, _)| purpose.chars().count())
         .max()
         .unwrap_or(0);
-    let label_width = widest + PURPOSE_GAP;
+    let label_width = widest + LABEL_GAP;
 
     let mut text = message.to_owned();
     for (purpose, command) in commands {

@@ -2,8 +2,8 @@
 
 use super::delivery::{resume, try_filter};
 use super::{
-    Hint, Mark, Paint, grouped, hooksctl, is_unicode, labelled, line, note, printable, prose,
-    quoted, step,
+    Hint, Mark, Paint, grouped, hooksctl, is_unicode, labelled, labelled_command, line, note,
+    printable, prose, quoted,
 };
 use crate::error::first_line;
 use anyhow::Result;
@@ -221,7 +221,7 @@ impl Adviser {
     /// Prints a command after its purpose.
     pub fn suggest(&mut self, purpose: &str, command: &Hint) -> Result<()> {
         if self.printed.insert(command.to_string()) {
-            line(&step(purpose, command))?;
+            line(&labelled_command(purpose, command))?;
         }
         Ok(())
     }

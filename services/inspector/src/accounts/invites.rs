@@ -1,7 +1,7 @@
 //! Creates and revokes invites.
 
 use super::store::invites::{InviteRecord, Revocation};
-use super::tokens::{check_user_sources, credential_in_body_for, unknown_sources};
+use super::tokens::{check_user_sources, sources_with_credential_in_body, unknown_sources};
 use super::{store, users};
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -137,7 +137,7 @@ async fn issue(
     let url = format!("{base_url}/signup?{connect}code={code}");
 
     let unknown_sources = unknown_sources(context, &sources);
-    let credential_in_body = credential_in_body_for(context, role, &sources);
+    let credential_in_body = sources_with_credential_in_body(context, role, &sources);
     Ok(CreatedInvite {
         id,
         code,

@@ -188,7 +188,7 @@ pub fn check_user_sources(sources: &[String]) -> Result<(), Error> {
 }
 
 /// Applies [`credential_in_body`] to a user's sources. Returns none for an administrator.
-pub fn credential_in_body_for(
+pub fn sources_with_credential_in_body(
     context: &RequestContext,
     role: Role,
     sources: &[String],

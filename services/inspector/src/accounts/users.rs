@@ -1,7 +1,7 @@
 //! Changes users and their passwords.
 
 use super::store::users::UserCredentials;
-use super::tokens::{check_user_sources, credential_in_body_for, notify_rights_changed};
+use super::tokens::{check_user_sources, notify_rights_changed, sources_with_credential_in_body};
 use super::{known_browser, password, rate_limit, signup, store};
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -79,7 +79,7 @@ pub(crate) async fn update(
             record(&db, &context.actor(), entry).await?;
         }
 
-        let credential_in_body = credential_in_body_for(context, user.role, &user.sources);
+        let credential_in_body = sources_with_credential_in_body(context, user.role, &user.sources);
         let mut unowned_tokens = Vec::new();
         if change.role.is_some() && !user.is_admin() {
             store::invites::end_by_creator(&db, id).await?;

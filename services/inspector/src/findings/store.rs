@@ -15,7 +15,7 @@ const BODIES_PER_STATEMENT: usize = 50;
 hooks_core::statements! {
     DELIVERED_AROUND = include_str!("delivered_around.sql");
 
-    /// Events of one day without their bodies, unless they were erased.
+    /// The types and sizes of one day's events. Erased events are left out.
     TYPES_AND_SIZES =
         "select sequence, event_type, octet_length(headers) as header_bytes,
              octet_length(body) as body_bytes
@@ -50,8 +50,9 @@ pub(crate) async fn delivered_around(
         oldest,
         per_side
     });
-    // `poll_list` makes PostgreSQL use the order of the index. Otherwise, it underestimates a
-    // subscription's deliveries, and sorts all of them for each failure.
+    // This is not a poll, but `poll_list` also makes PostgreSQL use the order of the index.
+    // Otherwise, it underestimates a subscription's deliveries, and sorts all of them for each
+    // failure.
     let neighbours: Vec<Neighbour> = db.poll_list(query).await?;
     Ok(neighbours
         .iter()

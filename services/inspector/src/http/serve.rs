@@ -139,7 +139,7 @@ async fn serve(
 
     let is_stream = request_kind(route) == RequestKind::Stream;
     if is_stream {
-        admission::announce_stream(&request);
+        admission::mark_as_stream(&request);
     }
 
     let mut caller = Caller::default();

@@ -25,11 +25,11 @@ use url::Url;
 /// After this time, a preview starts no further event. Even with [`CHILD_PROCESS_WAIT`] added, the
 /// response then comes before the route's timeout of 30 seconds.
 const TIME_BUDGET: Duration = Duration::from_secs(15);
-/// How long an event waits for a child process that other previews use.
+/// Scripts run in shared child processes. This is how long a run waits for a free one.
 const CHILD_PROCESS_WAIT: Duration = Duration::from_secs(5);
 /// How much of each body is shown. Twenty such bodies keep the response near one megabyte.
 const MAX_SHOWN_BYTES: usize = 64 * 1024;
-/// When a script is saved, it is run on this many events, so that it meets several types.
+/// When a script is saved, it is run on this many events, to try it on several event types.
 const DRY_RUN_EVENTS: usize = 10;
 /// The time limit of that dry run. The response must not time out, because it may contain the only
 /// copy of a new secret.
@@ -39,7 +39,7 @@ const DRY_RUN_TIME: Duration = Duration::from_secs(8);
 /// subscription's filter.
 ///
 /// # Errors
-/// 400 if `last` is out of range or the script is missing or could not be saved, 503 if no child
+/// 400 if `last` is out of range or the script is missing or invalid, 503 if no child
 /// process is free. A script that fails for an event is a result, not an error.
 pub(crate) async fn preview(
     context: &RequestContext,
@@ -299,17 +299,17 @@ fn runnable<'a>(
 
 /// Whether a masked body may still have the source's credential. Masking reads bytes, whereas a
 /// script gets the body decompressed and in UTF-8.
-fn may_hide_credential(locations: &Locations, headers: &[Header], body: &Bytes) -> bool {
+fn may_still_contain_credential(locations: &Locations, headers: &[Header], body: &Bytes) -> bool {
     if !locations.has_credential_in_body() {
         return false;
     }
 
     let converted = DisplayedBody::read(headers, body, None, locations);
-    converted.format.is_compressed() || converted.is_masked_again()
+    converted.format.is_compressed() || converted.conversion_exposed_credential()
 }
 
-/// Starts the request for an event, lets `hide` take the credentials out of it, runs the script if
-/// there is one, and lets `describe` finish it.
+/// Drafts the request for an event, removes credentials with `hide`, runs the script if there is
+/// one, and passes the draft to `describe`.
 async fn build(
     context: &RequestContext,
     script: Option<Script<'_>>,
@@ -322,7 +322,7 @@ async fn build(
     let body = locations
         .masked_body(&event.headers, &event.body)
         .map_or(event.body.clone(), Into::into);
-    if may_hide_credential(&locations, &event.headers, &body) {
+    if may_still_contain_credential(&locations, &event.headers, &body) {
         let message = "no preview is available, because the credential in this body cannot be \
             masked in its encoding";
         return Ok(ScriptRun {

@@ -128,7 +128,7 @@ impl DisplayedBody {
 
     /// Whether converting the body, for example from UTF-16, has uncovered a credential that is not
     /// masked in the stored bytes.
-    pub fn is_masked_again(&self) -> bool {
+    pub fn conversion_exposed_credential(&self) -> bool {
         self.stored.is_none()
     }
 

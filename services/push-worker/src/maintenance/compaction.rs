@@ -58,6 +58,7 @@ pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
         .list(query!(statements::PAST_PARTITIONS))
         .await?;
 
+    // The days whose compaction failed because the disk was full.
     let mut days_without_space = 0;
     let mut large_tables = Vec::new();
     let mut total_unused_bytes = 0;

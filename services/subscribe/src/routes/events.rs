@@ -2,7 +2,7 @@
 
 use super::auth;
 use super::input::{EventPath, FilterHeader, Query, RequestContext, SourcePath};
-use super::output::{Described, Download, JsonLines, OCTET_STREAM};
+use super::output::{DocumentedAs, Download, JsonLines, OCTET_STREAM};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
 use crate::search::{self, ContentConditions, EventScan, ScanPage};
@@ -35,7 +35,7 @@ pub(super) async fn list(
     path: Path<SourcePath>,
     Query(query): Query<ListQuery>,
     filter: FilterHeader,
-) -> Result<Described<Json<SearchPage<EventSummary>>>, RequestError> {
+) -> Result<DocumentedAs<Json<SearchPage<EventSummary>>>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let query = query?;
@@ -59,7 +59,7 @@ pub(super) async fn list(
         .map(|listed| summary(listed, &locations))
         .collect();
     let page = Page { items, next };
-    large_json(&context, &token, &SearchPage { page, hints }).map(Described::new)
+    large_json(&context, &token, &SearchPage { page, hints }).map(DocumentedAs::new)
 }
 
 /// Exports one page of events. Each page is a complete export of its own, and has a
@@ -69,7 +69,7 @@ pub(super) async fn export(
     path: Path<SourcePath>,
     Query(query): Query<ListQuery>,
     filter: FilterHeader,
-) -> Result<Described<JsonLines>, RequestError> {
+) -> Result<DocumentedAs<JsonLines>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let mut query = query?;
     query.order.get_or_insert(Order::OldestFirst);
@@ -93,7 +93,7 @@ pub(super) async fn export(
         let next = next_link(&path.source, "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
     }
-    Ok(Described::new(response.body(download(length, chunks))))
+    Ok(DocumentedAs::new(response.body(download(length, chunks))))
 }
 
 /// Reads a page of an export as soon as there is memory for it. It holds no database connection
@@ -228,7 +228,7 @@ pub(super) async fn count(
 pub(super) async fn show(
     context: RequestContext,
     path: Path<EventPath>,
-) -> Result<Described<Json<EventDetail<'static>>>, RequestError> {
+) -> Result<DocumentedAs<Json<EventDetail<'static>>>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let sequence = path.sequence()?;
@@ -251,7 +251,7 @@ pub(super) async fn show(
         deliveries: detail.deliveries,
         duplicates: detail.duplicates,
     };
-    large_json(&context, &token, &detail).map(Described::new)
+    large_json(&context, &token, &detail).map(DocumentedAs::new)
 }
 
 /// What the database has about one event.
@@ -285,7 +285,7 @@ async fn read_detail(
 pub(super) async fn body(
     context: RequestContext,
     path: Path<EventPath>,
-) -> Result<Described<Download>, RequestError> {
+) -> Result<DocumentedAs<Download>, RequestError> {
     let token = authorized_token(&context, &path.source).await?;
     let source = path.source.clone();
     let sequence = path.sequence()?;
@@ -299,7 +299,7 @@ pub(super) async fn body(
         .content_type(OCTET_STREAM)
         .insert_header((header::CONTENT_DISPOSITION, disposition))
         .body(download(body.len(), body_memory::chunks(body)));
-    Ok(Described::new(response))
+    Ok(DocumentedAs::new(response))
 }
 
 /// Loads a body as soon as there is memory for it. None if the event is missing or erased.
@@ -372,7 +372,7 @@ async fn authorized_token(context: &RequestContext, source: &str) -> Result<Toke
         other => other,
     })?;
 
-    let names = used_sources(context).await?;
+    let names = sources_with_events(context).await?;
     if !names.iter().any(|used_name| used_name == source) {
         return Err(RequestError::UnknownSource);
     }
@@ -380,8 +380,11 @@ async fn authorized_token(context: &RequestContext, source: &str) -> Result<Toke
 }
 
 /// Lists the sources that have had events, including removed ones.
-pub(super) async fn used_sources(context: &RequestContext) -> Result<Vec<String>, RequestError> {
+pub(super) async fn sources_with_events(
+    context: &RequestContext,
+) -> Result<Vec<String>, RequestError> {
     let database = &context.service.database;
-    let reading = database.run(async move |connection| store::used_sources(&connection).await);
+    let reading =
+        database.run(async move |connection| store::sources_with_events(&connection).await);
     Ok(reading.await?)
 }

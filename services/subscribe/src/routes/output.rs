@@ -38,15 +38,15 @@ impl<T: Serialize + ToSchema> Output for web::Json<T> {
 }
 
 /// A response that its handler has built. `T` only describes it in the OpenAPI document.
-pub struct Described<T>(pub HttpResponse, PhantomData<T>);
+pub struct DocumentedAs<T>(pub HttpResponse, PhantomData<T>);
 
-impl<T> Described<T> {
+impl<T> DocumentedAs<T> {
     pub fn new(response: HttpResponse) -> Self {
         Self(response, PhantomData)
     }
 }
 
-impl<T> Responder for Described<T> {
+impl<T> Responder for DocumentedAs<T> {
     type Body = BoxBody;
 
     fn respond_to(self, _: &HttpRequest) -> HttpResponse {
@@ -54,7 +54,7 @@ impl<T> Responder for Described<T> {
     }
 }
 
-impl<T: Output> Output for Described<T> {
+impl<T: Output> Output for DocumentedAs<T> {
     fn describe(response: ResponseBuilder, schemas: &mut Schemas) -> ResponseBuilder {
         T::describe(response, schemas)
     }

@@ -2,7 +2,7 @@
 //! several sources.
 
 use super::input::{FilterHeader, LastEventId, Query, RequestContext, SourcePath};
-use super::output::{Described, EventStream};
+use super::output::{DocumentedAs, EventStream};
 use super::{AppState, auth, reports};
 use crate::backfill::FreshnessWindow;
 use crate::cursor::{StartPosition, excerpt};
@@ -48,7 +48,7 @@ pub(super) async fn subscribe(
     Query(query): Query<StreamQuery>,
     last_event_id: LastEventId,
     filter: FilterHeader,
-) -> Result<Described<EventStream>, RequestError> {
+) -> Result<DocumentedAs<EventStream>, RequestError> {
     let request = StreamRequest {
         sources: vec![path.into_inner().source],
         is_merged: false,
@@ -65,7 +65,7 @@ pub(super) async fn subscribe_several(
     Query(query): Query<MultiStreamQuery>,
     last_event_id: LastEventId,
     filter: FilterHeader,
-) -> Result<Either<Described<EventStream>, Json<SourceList>>, RequestError> {
+) -> Result<Either<DocumentedAs<EventStream>, Json<SourceList>>, RequestError> {
     let query = match query {
         Ok(query) if !query.sources.is_empty() && !query.removed => query,
         other => {
@@ -102,8 +102,9 @@ async fn list_sources(
     context.service.hub.wait_for_sources().await?;
     let mut sources = context.service.hub.sources();
 
+    // `?removed` also lists the sources that are no longer configured.
     if query.removed {
-        sources.extend(super::events::used_sources(context).await?);
+        sources.extend(super::events::sources_with_events(context).await?);
         sources.sort_unstable();
         sources.dedup();
     }
@@ -115,7 +116,8 @@ async fn list_sources(
 /// The stream that a client requests.
 struct StreamRequest {
     sources: Vec<String>,
-    /// Whether cursors and notices name their source. If not, there is exactly one source.
+    /// Whether cursors and notices (`hooks.notice` messages) name their source. If not, there is
+    /// exactly one source.
     is_merged: bool,
     query: Result<StreamQuery, FieldError>,
     last_event_id: LastEventId,
@@ -147,11 +149,11 @@ impl StreamRequest {
 async fn respond(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<Described<EventStream>, RequestError> {
+) -> Result<DocumentedAs<EventStream>, RequestError> {
     let service = &context.service;
     let deadline = Instant::now() + service.waiting_streams.max_wait;
 
-    admission::announce_stream(&context.request);
+    admission::mark_as_stream(&context.request);
     let mut result = open(context, request).await;
     if !admission::is_event_source(&context.request) {
         return result;
@@ -191,7 +193,7 @@ async fn respond(
 async fn open_later(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<Described<EventStream>, RequestError> {
+) -> Result<DocumentedAs<EventStream>, RequestError> {
     let service = &context.service;
     let mut pause = ReconnectBackoff::default();
     loop {
@@ -209,7 +211,7 @@ async fn open_later(
 async fn open(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<Described<EventStream>, RequestError> {
+) -> Result<DocumentedAs<EventStream>, RequestError> {
     if request.is_merged {
         // Only clients with a token learn which sources exist.
         auth::valid_token(context, RequestKind::Stream).await?;
@@ -229,6 +231,7 @@ async fn open(
     let notices = query.notices || filter.is_some();
     let forward_target = reports::forward_target(&context.request)?.filter(|_| !request.is_merged);
 
+    // Note the newest replay request before a listener connects, because only later ones are sent.
     service.hub.replay_start().await?;
     service.hub.check_erasures().await?;
     let socket = context
@@ -285,14 +288,14 @@ async fn find_feed(
 fn response(
     service: &AppState,
     stream: impl Stream<Item = Result<Bytes, Infallible>> + 'static,
-) -> Described<EventStream> {
+) -> DocumentedAs<EventStream> {
     let response = HttpResponse::Ok()
         .insert_header((header::CONTENT_TYPE, EVENT_STREAM))
         .insert_header((header::CACHE_CONTROL, "no-cache, no-transform"))
         .insert_header((ACCEL_BUFFERING, "no"))
         .insert_header((KEEPALIVE, format_seconds(service.settings.keepalive)))
         .streaming(stream);
-    Described::new(response)
+    DocumentedAs::new(response)
 }
 
 /// Sends `comment` and cuts the connection.

@@ -252,7 +252,7 @@ pub async fn locations(connection: &Connection, source: &str) -> Result<Location
 }
 
 /// The sources that have had events, whether or not they are still configured.
-pub async fn used_sources(connection: &Connection) -> Result<Vec<String>, Error> {
+pub async fn sources_with_events(connection: &Connection) -> Result<Vec<String>, Error> {
     connection.column(query!(USED_SOURCES)).await
 }
 

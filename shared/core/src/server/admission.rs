@@ -109,7 +109,7 @@ pub fn is_event_source(request: &HttpRequest) -> bool {
 /// Marks the request as one for a stream. If the server closes the connection to make room before
 /// [`admit`] is called, an `EventSource` then gets a stream that breaks off instead of a 503, so
 /// that it reconnects.
-pub fn announce_stream(request: &HttpRequest) {
+pub fn mark_as_stream(request: &HttpRequest) {
     if is_event_source(request)
         && let Some(connection) = request.conn_data::<Connection>()
     {

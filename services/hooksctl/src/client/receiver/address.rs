@@ -18,7 +18,7 @@ pub struct TargetUrl {
 }
 
 impl TargetUrl {
-    /// Parses a URL, or a short form for this machine: `3000`, `:3000/webhooks`,
+    /// Parses a URL, or an abbreviated local address: `3000`, `:3000/webhooks`,
     /// `localhost:3000/x`.
     pub fn parse(text: &str) -> Result<Self, CommandError> {
         let mut url = Url::parse(&complete_url(text))

@@ -81,7 +81,7 @@ async fn stored_days(connection: &Connection, source: Option<&str>) -> Result<Ve
     let mut days: Vec<SourceDay> = connection
         .list(query!(store::DAYS))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
 
     if let Some(source) = source {
         days.retain(|day| day.source == source);
@@ -112,7 +112,7 @@ async fn check_day(
                 limit: page
             }))
             .await
-            .map_err(database::failed)?;
+            .map_err(database::statement_error)?;
         for row in &rows {
             after = row.get("sequence");
             totals.checked += 1;

@@ -81,7 +81,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
 
     let row = transaction(&connection, create)
         .await
-        .map_err(database::failed)?
+        .map_err(database::statement_error)?
         .ok_or_else(accounts_exist)?;
 
     let expires_at = rfc3339(row.get::<_, OffsetDateTime>("expires_at"));

@@ -187,7 +187,7 @@ async fn check_connection_limit(connection: &Connection, config: &WholeConfig) -
     let row = connection
         .row(query!(store::OWN_CONNECTION_LIMIT))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
     let limit: Option<i64> = row.and_then(|row| row.get("connections"));
 
     if let Some(limit) = limit
@@ -205,7 +205,10 @@ async fn check_connection_limit(connection: &Connection, config: &WholeConfig) -
 /// hooks.yaml.
 async fn record_built_in_file(connection: &Connection, config_hash: &str) -> Result<()> {
     let query = query!(store::RECORD_BUILT_IN_FILE { config_hash });
-    let recorded_rows = connection.run(query).await.map_err(database::failed)?;
+    let recorded_rows = connection
+        .run(query)
+        .await
+        .map_err(database::statement_error)?;
 
     ensure!(
         recorded_rows > 0,
@@ -224,7 +227,7 @@ async fn check_keys(connection: &Connection, keyring: &Keyring, config: &Config)
     ] {
         let wrong_keys = key_check::find_wrong_keys(connection, Some(keyring), &needed)
             .await
-            .map_err(database::failed)?;
+            .map_err(database::statement_error)?;
         if let Some(wrong_keys) = wrong_keys {
             return Err(wrong_keys.into());
         }

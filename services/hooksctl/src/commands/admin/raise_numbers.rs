@@ -32,7 +32,7 @@ pub(crate) async fn raise(global: &Global) -> Result<()> {
     connection
         .row(query!(store::RAISE_HEADS))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
 
     if global.json {
         return line(&json!({"done": "raised"}).to_string());

@@ -46,7 +46,7 @@ async fn reseal_subscriptions(connection: &Connection, keyring: &Keyring) -> Res
     let rows = connection
         .rows(query!(store::SUBSCRIPTION_SECRETS))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
 
     let mut count = 0;
     for row in rows {
@@ -72,7 +72,10 @@ async fn reseal_subscriptions(connection: &Connection, keyring: &Keyring) -> Res
             old_previous_secret,
             old_settings
         });
-        let updated_rows = connection.run(query).await.map_err(database::failed)?;
+        let updated_rows = connection
+            .run(query)
+            .await
+            .map_err(database::statement_error)?;
         expect_updated(updated_rows, "subscription", id)?;
         count += 1;
     }
@@ -122,7 +125,7 @@ async fn reseal_sources(connection: &Connection, keyring: &Keyring) -> Result<u6
     let sources: Vec<SourceSecrets> = connection
         .list(query!(store::SOURCE_SECRETS))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
 
     let mut count = 0;
     for secrets in &sources {
@@ -162,7 +165,10 @@ async fn reseal_ingest_secrets(
         old_captured,
         old_for_renewal
     });
-    let updated_rows = connection.run(query).await.map_err(database::failed)?;
+    let updated_rows = connection
+        .run(query)
+        .await
+        .map_err(database::statement_error)?;
     expect_updated(updated_rows, "source", source)?;
     Ok(1)
 }
@@ -215,7 +221,10 @@ async fn reseal_managed(
         old_verify_token: old.verify_token,
         old_recover_key: old.recover_key
     });
-    let updated_rows = connection.run(query).await.map_err(database::failed)?;
+    let updated_rows = connection
+        .run(query)
+        .await
+        .map_err(database::statement_error)?;
     expect_updated(updated_rows, "source", source)?;
     Ok(1)
 }

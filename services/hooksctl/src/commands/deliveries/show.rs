@@ -9,7 +9,9 @@ use crate::output::delivery::{
     RequestResult, delivery_name, error_headline, event_name, is_stopped, resume, state,
 };
 use crate::output::fields::{facts, json_line, optional, time};
-use crate::output::{Column, Paint, Table, hooksctl, line, printable, prose, quoted, step, took};
+use crate::output::{
+    Column, Paint, Table, hooksctl, labelled_command, line, printable, prose, quoted, took,
+};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
@@ -80,7 +82,7 @@ fn print_overview(global: &Global, deliveries: &[Delivery]) -> Result<()> {
         "deliveries show {} --subscription {name}",
         event_name(worst)
     );
-    line(&step("Details", &command))
+    line(&labelled_command("Details", &command))
 }
 
 /// Whether the event has neither arrived nor been replaced.
@@ -131,7 +133,10 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
         let name = quoted(&printable(&delivery.subscription_name));
         let record = hooksctl!("subscriptions update {name} --recorded-response-bytes 1024")
             .needs(Role::Admin);
-        line(&step("Record its responses from now on", &record))?;
+        line(&labelled_command(
+            "Record its responses from now on",
+            &record,
+        ))?;
         line("")?;
     }
 
@@ -177,7 +182,7 @@ async fn next_step(
             "deliveries show {} --subscription {name}",
             printable(&event)
         );
-        return Ok(Some(step("See the newer event", &show)));
+        return Ok(Some(labelled_command("See the newer event", &show)));
     }
 
     let next = match delivery.state {
@@ -185,16 +190,16 @@ async fn next_step(
             if is_stopped(delivery.subscription_state) =>
         {
             let subscription = inspector.subscription(&delivery.subscription_id).await?;
-            step("Resume it", &resume(&subscription))
+            labelled_command("Resume it", &resume(&subscription))
         }
         DeliveryState::Pending => match &detail.queue.blocked_by {
-            Some(id) => step(
+            Some(id) => labelled_command(
                 "See what blocks it",
                 &hooksctl!("deliveries show {}", printable(id.as_str())),
             ),
-            None => step("Retry it now", &retry),
+            None => labelled_command("Retry it now", &retry),
         },
-        DeliveryState::Failed => step("Retry it", &retry),
+        DeliveryState::Failed => labelled_command("Retry it", &retry),
         DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {
             return Ok(None);
         }

@@ -6,7 +6,7 @@ use super::report::DoctorReport;
 use super::round_trip::notify_round_trip;
 use super::{Args, clock, problems, restore, services, vacuum};
 use crate::database::migrations::OLDEST_SERVER;
-use crate::database::{failed, sequences, store, target, url};
+use crate::database::{sequences, statement_error, store, target, url};
 use crate::discovery::DevFolder;
 use crate::output::{duration, hooksctl, printable, rfc3339};
 use crate::whole_config::WholeConfig;
@@ -41,7 +41,7 @@ pub(crate) async fn examine(
     vacuum::examine(&connection, report).await?;
     check_listen(config, args, &target, report).await?;
 
-    let schema = check_schema(&connection).await.map_err(failed)?;
+    let schema = check_schema(&connection).await.map_err(statement_error)?;
     if !matches!(schema, SchemaState::Fits) {
         let detail = schema.problem(hooksctl!("migrate")).unwrap_or_default();
         report.add(CheckResult::bad("schema", detail))?;
@@ -111,7 +111,7 @@ async fn examine_relay(
         check_retention(connection, config, report).await?;
     }
 
-    let obstacles = store_problems(connection).await.map_err(failed)?;
+    let obstacles = store_problems(connection).await.map_err(statement_error)?;
     for problem in &obstacles {
         services::report_store_problem(*problem, report)?;
     }
@@ -133,7 +133,7 @@ async fn check_server(
     let Some(row) = connection
         .row(query!(store::SERVER))
         .await
-        .map_err(failed)?
+        .map_err(statement_error)?
     else {
         return Ok(());
     };
@@ -182,7 +182,7 @@ async fn compare_clock(connection: &Connection, report: &mut DoctorReport) -> Re
     let row = connection
         .query_one("select clock_timestamp()", &[])
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     report.add(clock::compare(
         "clock",
@@ -199,7 +199,7 @@ async fn check_future_events(connection: &Connection, report: &mut DoctorReport)
     let rows = connection
         .rows(query!(store::FUTURE_HEADS))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     for row in rows {
         let source: &str = row.get("source");
@@ -220,7 +220,12 @@ async fn report_open_incidents(connection: &Connection, report: &mut DoctorRepor
     let rows = match connection.rows(query!(store::OPEN_INCIDENTS)).await {
         Ok(rows) => rows,
         // If this is a service's database role, it may not be allowed to read incidents.
-        Err(error) => return report.add(CheckResult::skipped("alerts", failed(error).to_string())),
+        Err(error) => {
+            return report.add(CheckResult::skipped(
+                "alerts",
+                statement_error(error).to_string(),
+            ));
+        }
     };
 
     for row in rows {
@@ -238,7 +243,7 @@ async fn report_maintenance(connection: &Connection, report: &mut DoctorReport) 
     let rows = connection
         .rows(query!(store::MAINTENANCE_WARNINGS))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     for row in rows {
         let warning = printable(row.get("warning"));
@@ -337,7 +342,7 @@ async fn check_timeline(connection: &Connection, report: &mut DoctorReport) -> R
     let Some(row) = connection
         .row(query!(store::TIMELINE))
         .await
-        .map_err(failed)?
+        .map_err(statement_error)?
     else {
         return Ok(());
     };

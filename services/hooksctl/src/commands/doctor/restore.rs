@@ -2,7 +2,7 @@
 
 use super::check_result::CheckResult;
 use super::report::DoctorReport;
-use crate::database::{failed, store};
+use crate::database::{statement_error, store};
 use crate::output::hooksctl;
 use anyhow::Result;
 use hooks_core::db::Connection;
@@ -14,7 +14,7 @@ pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) 
     let Some(row) = connection
         .row(query!(store::RESTORE))
         .await
-        .map_err(failed)?
+        .map_err(statement_error)?
     else {
         return Ok(());
     };

@@ -5,7 +5,7 @@ use super::check_result::{CheckResult, DatabaseCoverage};
 use super::clock;
 use super::report::DoctorReport;
 use crate::client::{Endpoint, ServiceKind, cause, unreachable};
-use crate::database::{failed, store};
+use crate::database::{statement_error, store};
 use crate::output::{duration, printable};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
@@ -227,7 +227,7 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
     let instances: Vec<ServiceInstance> = connection
         .list(query!(store::INSTANCES))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
     let alive: Vec<&ServiceInstance> = instances
         .iter()
         .filter(|instance| instance.silent < MAX_SILENCE_SECONDS)
@@ -250,7 +250,7 @@ pub(crate) async fn instances(connection: &Connection, report: &mut DoctorReport
     let limit = connection
         .row(query!(store::CONNECTION_LIMIT))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
     if let Some(row) = limit {
         report.add(check_connections(&alive, row.get("allowed")))?;
         for result in role_limits(&alive) {
@@ -273,7 +273,7 @@ async fn services_behind(connection: &Connection) -> Result<Option<CheckResult>>
                 max_silent_seconds: MAX_SILENCE_SECONDS
             }))
             .await
-            .map_err(failed)?;
+            .map_err(statement_error)?;
         if rows.is_empty() {
             return Ok(None);
         }

@@ -4,7 +4,7 @@
 
 use super::check_result::CheckResult;
 use super::report::DoctorReport;
-use crate::database::{failed, store};
+use crate::database::{statement_error, store};
 use crate::output::{printable, rfc3339};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
@@ -22,7 +22,7 @@ async fn check_old_transaction(connection: &Connection, report: &mut DoctorRepor
     let row = connection
         .row(query!(store::OLD_TRANSACTION))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
     let Some(row) = row else {
         return Ok(());
     };
@@ -51,7 +51,7 @@ async fn check_prepared_transactions(
     let rows = connection
         .rows(query!(store::OLD_PREPARED_TRANSACTIONS))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     for row in rows {
         let id: &str = row.get("id");
@@ -72,7 +72,7 @@ async fn check_standby_queries(connection: &Connection, report: &mut DoctorRepor
     let rows = connection
         .rows(query!(store::OLD_STANDBY_QUERIES))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     for row in rows {
         let name: &str = row.get("application_name");
@@ -97,7 +97,7 @@ async fn check_replication_slots(connection: &Connection, report: &mut DoctorRep
     let slots: Vec<ReplicationSlot> = connection
         .list(query!(store::OLD_SLOTS))
         .await
-        .map_err(failed)?;
+        .map_err(statement_error)?;
 
     for slot in slots {
         let name = &slot.name;

@@ -7,8 +7,8 @@ use crate::client::stream::{Message, MessageBody};
 use crate::error::CommandError;
 use crate::output::fields::{facts, time};
 use crate::output::{
-    Colour, Paint, cut, cut_line, displayable, hooksctl, line, note, printable, raw, size,
-    stdout_is_terminal, step, warn_of_redirection,
+    Colour, Paint, cut, cut_line, displayable, hooksctl, labelled_command, line, note, printable,
+    raw, size, stdout_is_terminal, warn_of_redirection,
 };
 use crate::platform::shell::PAGER;
 use anyhow::Result;
@@ -134,7 +134,7 @@ async fn show_text(
 
     if stdout_is_terminal() && lines.iter().any(|text| cut(text) != displayable(text)) {
         let show_all = hooksctl!("events show {event} | {PAGER}");
-        let advice = step("Some lines are cut. See all", &show_all);
+        let advice = labelled_command("Some lines are cut. See all", &show_all);
         note(&format!("\n{advice}"));
     }
     Ok(())

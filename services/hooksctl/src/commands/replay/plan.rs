@@ -3,7 +3,7 @@
 use super::{Args, ReplayScope};
 use crate::args::Global;
 use crate::output::confirm::confirm;
-use crate::output::{counted, hooksctl, line, note, printable, quoted, step};
+use crate::output::{counted, hooksctl, labelled_command, line, note, printable, quoted};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_core::event::delivery::SubscriptionId;
@@ -62,7 +62,7 @@ impl ReplayPlan {
             } else {
                 hooksctl!("deliveries retry --subscription {name} --state backlog")
             };
-            note(&step("Retry now", &retry));
+            note(&labelled_command("Retry now", &retry));
         }
     }
 

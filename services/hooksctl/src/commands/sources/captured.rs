@@ -27,7 +27,7 @@ pub(crate) async fn accept_secret(global: &Global, source: &str) -> Result<()> {
     let actor = Actor::named("hooksctl sources set-secret");
     let until = captured::accept_secret(&connection, &actor, source)
         .await
-        .map_err(database::failed)?
+        .map_err(database::statement_error)?
         .ok_or_else(|| no_handshake(source))?;
 
     let until = rfc3339(until);
@@ -49,7 +49,7 @@ pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> R
     let row = connection
         .row(query!(store::CAPTURED_SECRET { source }))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
     let row = row.ok_or_else(|| none_captured(source))?;
     if let Some(shown_at) = row.get::<_, Option<OffsetDateTime>>("shown_at") {
         return Err(shown_before(source, Some(shown_at)).into());
@@ -72,7 +72,7 @@ pub(crate) async fn show(global: &Global, SourceArg { source }: &SourceArg) -> R
             captured_at
         }))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
     if inserted_rows == 0 {
         return Err(shown_before(source, None).into());
     }

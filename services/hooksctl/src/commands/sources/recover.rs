@@ -119,7 +119,7 @@ async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<R
     let actor = Actor::named("hooksctl sources recover");
     let receipt = recovery::request(&db, &actor, source, request)
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
     let Some(receipt) = receipt else {
         let message = format!(
             "`{source}` has no `recover`: turn recovery on in the source's settings in the console, or in hooks.yaml"
@@ -128,7 +128,11 @@ async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<R
     };
 
     let id = receipt.request_id;
-    let read_state = async || recovery::state(&db, source).await.map_err(database::failed);
+    let read_state = async || {
+        recovery::state(&db, source)
+            .await
+            .map_err(database::statement_error)
+    };
     if let Some(result) = wait_for_result(&id, read_state).await? {
         return Ok(result);
     }
@@ -138,7 +142,7 @@ async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<R
         request_id: id
     }))
     .await
-    .map_err(database::failed)?;
+    .map_err(database::statement_error)?;
     Err(CommandError::unreachable(unnoticed_message(source)).into())
 }
 

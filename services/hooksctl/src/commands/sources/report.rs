@@ -5,7 +5,7 @@ use crate::client::definition::{is_published, verifier};
 use crate::database::sources::can_read_secrets;
 use crate::discovery::ingest_url;
 use crate::output::fields::json_line;
-use crate::output::{Hint, done, hooksctl, line, note, printable, quoted, step};
+use crate::output::{Hint, done, hooksctl, labelled_command, line, note, printable, quoted};
 use anyhow::Result;
 use hooks_core::net::remote::is_loopback;
 use hooks_inspector_api::Role;
@@ -152,26 +152,29 @@ pub fn next_step(global: &Global, source: &Source) -> Option<String> {
         .map(|secret| secret.origin);
 
     let next = match source.status {
-        SourceStatus::NeedsSecret => step(
+        SourceStatus::NeedsSecret => labelled_command(
             "Set the secret",
             &hooksctl!("sources set-secret {name} --secret-file -").needs(Role::Admin),
         ),
         SourceStatus::Active if is_published(source) => {
-            step("Test it", &hooksctl!("publish {name} test '{{}}'"))
+            labelled_command("Test it", &hooksctl!("publish {name} test '{{}}'"))
         }
         SourceStatus::Active
             if origin != Some(SecretOrigin::Handshake) && can_sign(verifier(source)?) =>
         {
-            let send = step("Try a sample", &send_command(global, source));
+            let send = labelled_command("Try a sample", &send_command(global, source));
             let has_receiver = source.subscriptions + source.listeners > 0;
             if has_receiver || ingest_url().is_none() {
                 send
             } else {
                 let forward = hooksctl!("forward {name} --to :3000/webhooks");
-                format!("{}\n{send}", step("In another terminal", &forward))
+                format!(
+                    "{}\n{send}",
+                    labelled_command("In another terminal", &forward)
+                )
             }
         }
-        SourceStatus::Active => step("Watch events arrive", &hooksctl!("tail {name}")),
+        SourceStatus::Active => labelled_command("Watch events arrive", &hooksctl!("tail {name}")),
         SourceStatus::Invalid | SourceStatus::Deleted => return None,
     };
     Some(format!("\n{next}"))

@@ -11,7 +11,7 @@ use crate::error::CommandError;
 use crate::output::confirm::{confirm, confirm_on_terminal};
 use crate::output::delivery::filter_text;
 use crate::output::fields::{json_line, warn_about};
-use crate::output::{counted, done, hooksctl, line, note, printable, quoted, step};
+use crate::output::{counted, done, hooksctl, labelled_command, line, note, printable, quoted};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_core::config::parse_duration;
@@ -187,7 +187,7 @@ fn report_alert_format(subscription: &Subscription) {
         let name = quoted(&printable(&subscription.settings.name));
         let update = hooksctl!("subscriptions update {name} --format slack").needs(Role::Admin);
         note("Alerts are sent as JSON, because the URL is not that of a known chat service.");
-        note(&step("For a self-hosted chat", &update));
+        note(&labelled_command("For a self-hosted chat", &update));
     } else {
         note(&format!(
             "Alerts are sent in the {} format.",
@@ -231,7 +231,7 @@ pub(super) fn report_matches(source: &str, filter: &str, preview: &FilterPreview
     if matching == 0 {
         let filter = quoted(&printable(filter));
         let try_filter = hooksctl!("filters try {source} --where {filter}");
-        text += &format!("\n{}", step("See why", &try_filter));
+        text += &format!("\n{}", labelled_command("See why", &try_filter));
     }
     note(&text);
 }
@@ -372,7 +372,7 @@ pub(crate) async fn resume(global: &Global, args: ResumeArgs) -> Result<()> {
         let name = quoted(&printable(&before.settings.name));
         let retry = hooksctl!("deliveries retry --subscription {name} --status 410");
         note("The events that got 410 Gone were given up, so resuming doesn't send them.");
-        note(&step("Retry them", &retry));
+        note(&labelled_command("Retry them", &retry));
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use crate::client::Inspector;
 use crate::client::definition::Definition;
 use crate::client::signing::config_file;
 use crate::discovery::ingest_url;
-use crate::output::{Hint, hooksctl, note, printable, quoted, step};
+use crate::output::{Hint, hooksctl, labelled_command, note, printable, quoted};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::{FilterPreview, Subscription};
 use hooks_inspector_api::sources::{Source, SourceStatus};
@@ -32,14 +32,14 @@ pub async fn suggest(
     // ordinary message.
     if subscription.alert_format().is_some() {
         let test = hooksctl!("subscriptions test {name}").needs(Role::Operator);
-        return note(&step("Send a test message", &test));
+        return note(&labelled_command("Send a test message", &test));
     }
 
     let newest = preview.and_then(|preview| preview.examples.first());
     if let Some(newest) = newest
         && matches!(start, StartPosition::After(last) if last < newest.sequence)
     {
-        return note(&step("Check that they arrive", &wait));
+        return note(&labelled_command("Check that they arrive", &wait));
     }
 
     // Stored events may be signed with the previous secret, which the handler would reject.
@@ -54,14 +54,14 @@ pub async fn suggest(
         let event = format!("{source}/{}", newest.sequence);
         let replay = hooksctl!("replay {event} --subscription {name}").needs(Role::Operator);
         note("You can test it with a stored event, but your handler will act on that event.");
-        return note(&step("If that is safe", &replay));
+        return note(&labelled_command("If that is safe", &replay));
     }
 
     if let Some(source) = &details
         && let Some(send) = sample_command(source, subscription).await
     {
-        note(&step("Send a sample", &send));
-        return note(&step("Then check that it arrives", &wait));
+        note(&labelled_command("Send a sample", &send));
+        return note(&labelled_command("Then check that it arrives", &wait));
     }
 
     if subscription.settings.r#where.is_some() {
@@ -72,7 +72,7 @@ pub async fn suggest(
         note(&format!("To test it, send {source} a real event."));
     }
     let list = hooksctl!("deliveries list -s {name}");
-    note(&step("Then check that it arrives", &list));
+    note(&labelled_command("Then check that it arrives", &list));
 }
 
 /// Returns a command that sends a sample event to the subscription's source, if that is suitable.

@@ -6,8 +6,8 @@ use crate::output::delivery::{backlog_count, describe_blocked_key, filter_text};
 use crate::output::fields::{List, facts, json_line, time};
 use crate::output::problems::{self, Adviser, ProblemsBySubject, WithProblems};
 use crate::output::{
-    Colour, Column, Mark, Paint, counted, duration, hooksctl, is_unicode, line, note, printable,
-    prose, quoted, step, with_commands,
+    Colour, Column, Mark, Paint, counted, duration, hooksctl, is_unicode, labelled_command, line,
+    note, printable, prose, quoted, with_commands,
 };
 use anyhow::Result;
 use console::{Alignment, measure_text_width, pad_str};
@@ -367,7 +367,7 @@ fn print_finding(subscription: &Subscription, finding: &Finding) -> Result<()> {
         return Ok(());
     };
     let show = hooksctl!("events show {}/{newest}", printable(&subscription.source));
-    line(&step("See one of them", &show))
+    line(&labelled_command("See one of them", &show))
 }
 
 /// Returns the labelled rows about the subscription's progress and history.

@@ -51,7 +51,7 @@ pub(crate) async fn create(request: &NewToken) -> Result<CreatedToken> {
     let sources = connection
         .rows(query!(store::SOURCE_CREDENTIALS { scopes }))
         .await
-        .map_err(database::failed)?;
+        .map_err(database::statement_error)?;
 
     let insertion = transaction(&connection, async {
         let tokens: Vec<Token> = connection
@@ -73,7 +73,7 @@ pub(crate) async fn create(request: &NewToken) -> Result<CreatedToken> {
     });
     let token = insertion
         .await
-        .map_err(database::failed)?
+        .map_err(database::statement_error)?
         .pop()
         .context("the database has not returned the token")?;
 
@@ -104,7 +104,7 @@ pub(crate) async fn list(include_inactive: bool) -> Result<Vec<Token>> {
         .await?
         .list(query!(store::LIST_TOKENS { include_inactive }))
         .await
-        .map_err(database::failed)
+        .map_err(database::statement_error)
 }
 
 pub(crate) async fn find(id: Uuid) -> Result<Token> {
@@ -132,7 +132,7 @@ pub(crate) async fn revoke(id: Uuid) -> Result<String> {
         }
         Ok::<_, tokio_postgres::Error>(row)
     });
-    let row = revocation.await.map_err(database::failed)?;
+    let row = revocation.await.map_err(database::statement_error)?;
     let row = row.ok_or_else(|| no_such_token(id))?;
 
     notify_or_log(&connection, "!tokens").await;

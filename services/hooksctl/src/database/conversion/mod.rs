@@ -3,7 +3,7 @@
 
 mod outbox;
 
-use super::{failed, repeatable};
+use super::{repeatable, statement_error};
 use crate::error::CommandError;
 use crate::output::printable;
 use anyhow::{Context, Result};
@@ -84,13 +84,13 @@ pub(crate) async fn convert(
 async fn until_services_have_stopped(connection: &Connection) -> Result<()> {
     let began = Instant::now();
     let now = connection.query_one("select now()", &[]).await;
-    let began_at: OffsetDateTime = now.map_err(failed)?.get(0);
+    let began_at: OffsetDateTime = now.map_err(statement_error)?.get(0);
 
     let mut has_said_why = false;
     loop {
         let query = include_str!("running_services.sql");
         let rows = connection.query(query, &[&began_at]).await;
-        let rows = rows.map_err(failed)?;
+        let rows = rows.map_err(statement_error)?;
         if rows.is_empty() {
             return Ok(());
         }
@@ -122,11 +122,11 @@ async fn apply(
     migrations: &[Migration],
     grants: Option<String>,
 ) -> Result<()> {
-    let run = async |sql: &str| connection.batch_execute(sql).await.map_err(failed);
+    let run = async |sql: &str| connection.batch_execute(sql).await.map_err(statement_error);
 
     run(sql_file!("prepare.sql")).await?;
     let helpers = repeatable::run(connection, repeatable::HELPERS).await;
-    helpers.map_err(failed)?;
+    helpers.map_err(statement_error)?;
 
     for (step_version, sql) in STEPS {
         if step_version > version {
@@ -143,7 +143,7 @@ async fn apply(
     }
 
     let definitions = repeatable::run(connection, repeatable::DEFINITIONS).await;
-    definitions.map_err(failed)?;
+    definitions.map_err(statement_error)?;
     run(&repeatable::final_sql(grants)).await
 }
 
@@ -158,13 +158,16 @@ async fn record_as_applied(connection: &Connection, migration: &Migration) -> Re
     let inserted = connection
         .execute(insert, &[&version, &name, &now, &checksum])
         .await;
-    inserted.map(drop).map_err(failed)
+    inserted.map(drop).map_err(statement_error)
 }
 
 /// Names the subscriptions that could miss alerts after the conversion.
 async fn removed_alert_types(connection: &Connection) -> Result<Option<String>> {
     let query = include_str!("alert_subscriptions.sql");
-    let rows = connection.query(query, &[]).await.map_err(failed)?;
+    let rows = connection
+        .query(query, &[])
+        .await
+        .map_err(statement_error)?;
     if rows.is_empty() {
         return Ok(None);
     }

@@ -1,7 +1,7 @@
 //! Removes the outbox from the relay's database, unless that would lose events. In version 1.x,
 //! applications could publish events by writing them to this table, which ingest then drained.
 
-use crate::database::failed;
+use crate::database::statement_error;
 use crate::error::CommandError;
 use anyhow::{Context, Result};
 use hooks_core::db::Connection;
@@ -30,7 +30,10 @@ const DROP_OUTBOX: &str = "
 pub(super) async fn remove(connection: &Connection) -> Result<()> {
     let query = "select exists (
         select from pg_tables where schemaname = 'hooks' and tablename = 'outbox_mover')";
-    let row = connection.query_one(query, &[]).await.map_err(failed)?;
+    let row = connection
+        .query_one(query, &[])
+        .await
+        .map_err(statement_error)?;
     let is_installed: bool = row.get(0);
     if !is_installed {
         return check_other_databases(connection, false).await;
@@ -38,12 +41,18 @@ pub(super) async fn remove(connection: &Connection) -> Result<()> {
 
     // The lock waits for transactions that have published, and keeps new ones out.
     let lock = "set local lock_timeout = '50s'; lock table hooks.publish_sources, hooks.outbox";
-    let locked = connection.batch_execute(lock).await.map_err(failed);
+    let locked = connection
+        .batch_execute(lock)
+        .await
+        .map_err(statement_error);
     locked.context("the outbox in the schema `hooks` cannot be locked")?;
 
     let query = "select (select count(*) from hooks.outbox),
         exists (select from hooks.publish_sources)";
-    let row = connection.query_one(query, &[]).await.map_err(failed)?;
+    let row = connection
+        .query_one(query, &[])
+        .await
+        .map_err(statement_error)?;
     let events: i64 = row.get(0);
     let is_configured: bool = row.get(1);
     if events > 0 {
@@ -56,14 +65,20 @@ pub(super) async fn remove(connection: &Connection) -> Result<()> {
     }
     check_other_databases(connection, is_configured).await?;
 
-    let dropped = connection.batch_execute(DROP_OUTBOX).await.map_err(failed);
+    let dropped = connection
+        .batch_execute(DROP_OUTBOX)
+        .await
+        .map_err(statement_error);
     dropped.context("the outbox in the schema `hooks` cannot be dropped")
 }
 
 /// Fails if ingest, when it last ran as version 1.2.0, also read an outbox in another database.
 async fn check_other_databases(connection: &Connection, has_local_outbox: bool) -> Result<()> {
     let query = "select name from hooks_relay.outboxes order by name";
-    let rows = connection.query(query, &[]).await.map_err(failed)?;
+    let rows = connection
+        .query(query, &[])
+        .await
+        .map_err(statement_error)?;
     let names: Vec<&str> = rows.iter().map(|row| row.get(0)).collect();
 
     // The rows don't say where each outbox is, but a database can have only one.

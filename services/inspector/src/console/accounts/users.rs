@@ -1,7 +1,7 @@
 //! Users and invites.
 
 use super::tokens::{credential_in_body_note, source_boxes, unknown_sources_note};
-use crate::accounts::tokens::credential_in_body_for;
+use crate::accounts::tokens::sources_with_credential_in_body;
 use crate::accounts::{invites, store, users};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
@@ -37,7 +37,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
 
     let active_users = users.iter().filter(|user| user.deactivated_at.is_none());
     let mut exposed_sources: Vec<String> = active_users
-        .flat_map(|user| credential_in_body_for(&context, user.role, &user.sources))
+        .flat_map(|user| sources_with_credential_in_body(&context, user.role, &user.sources))
         .collect();
     exposed_sources.sort();
     exposed_sources.dedup();

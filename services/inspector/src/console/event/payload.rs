@@ -71,7 +71,7 @@ impl<'a> Payload<'a> {
     }
 
     fn is_masked(&self) -> bool {
-        self.data.is_body_masked || self.body.is_masked_again()
+        self.data.is_body_masked || self.body.conversion_exposed_credential()
     }
 
     fn shows_json(&self) -> bool {

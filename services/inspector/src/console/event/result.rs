@@ -39,11 +39,11 @@ const MAX_FILTERED: usize = 20;
 pub fn show(context: &RequestContext, data: &EventData) -> Markup {
     // A success with an expired signature gets a card too, because the handler may have ignored the
     // event.
-    let (delivered, undelivered): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
+    let (delivered, needs_card): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
         detail.delivery.is_delivered() && detail.stale_signature_seconds.is_none()
     });
 
-    let mut cards = subscription_cards(context, data, &undelivered);
+    let mut cards = subscription_cards(context, data, &needs_card);
     let has_recipients = !cards.is_empty() || !delivered.is_empty();
     if !has_recipients {
         cards = cards_without_deliveries(context, data);
@@ -110,19 +110,19 @@ fn success_note(detail: &DeliveryDetail) -> String {
         .unwrap_or_default()
 }
 
-/// One card for each subscription that lacks the event. The subscription that is chosen in the list
-/// comes first, and the others follow by urgency.
+/// One card for each subscription without a plain success. The subscription by which the event list
+/// is filtered comes first, and the others follow by urgency.
 fn subscription_cards(
     context: &RequestContext,
     data: &EventData,
-    undelivered: &[&DeliveryDetail],
+    needs_card: &[&DeliveryDetail],
 ) -> Vec<ResultCard> {
     let list = ListAddress::of(&context.query);
     let recipient = list.get(Param::Recipient).or(list.get(Param::Subscription));
     let rank = |id: &SubscriptionId, urgency: u8| (recipient != Some(id.as_str()), urgency);
 
     let mut cards = Vec::new();
-    for detail in undelivered {
+    for detail in needs_card {
         let urgency = match detail.delivery.state {
             _ if has_failed(detail) => 0,
             DeliveryState::Cancelled => 4,

@@ -44,8 +44,8 @@ fn as_phrase(words: &str) -> Option<String> {
     EventSearch::parse(words).ok()?.as_phrase()
 }
 
-/// Whether the search's first page has an event, whatever the tab. An invalid filter counts as no
-/// match, because the list reports that error itself.
+/// Whether the search's first page has an event, ignoring the selected tab and cause. An invalid
+/// filter counts as no match, because the list reports that error itself.
 async fn finds_event(context: &RequestContext, address: &ListAddress) -> Result<bool, Error> {
     let Ok(filter) = parse_filter(context, &address.without(&[Param::Tab, Param::Cause]), 1) else {
         return Ok(false);

@@ -14,7 +14,7 @@ pub mod source;
 mod status;
 
 use crate::http::{RequestContext, encode};
-use hooks_inspector_api::sources::{ManagedBy, Source};
+use hooks_inspector_api::sources::{ManagedBy, RejectedRequest, Source};
 
 /// The path of a source's page.
 fn path(name: &str) -> String {
@@ -24,6 +24,11 @@ fn path(name: &str) -> String {
 /// The path of a source's settings.
 fn settings_path(name: &str) -> String {
     format!("{}/settings", path(name))
+}
+
+/// The path of the page of a rejected request.
+fn rejection_path(rejection: &RejectedRequest) -> String {
+    format!("{}/rejected/{}", path(&rejection.source), rejection.id)
 }
 
 /// Whether the caller may change the source on these pages.

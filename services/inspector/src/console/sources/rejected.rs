@@ -1,7 +1,7 @@
 //! Rejected requests and why they were rejected. Only for administrators, because such a request
 //! can contain anything.
 
-use super::path;
+use super::{path, rejection_path};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::problems::store::rejections;
@@ -112,10 +112,6 @@ fn cause_path(rejection: &RejectedRequest) -> String {
     ListAddress::of_source(&rejection.source)
         .with(Param::Cause, &rejection.verdict)
         .at("/rejected")
-}
-
-pub(super) fn rejection_path(rejection: &RejectedRequest) -> String {
-    format!("{}/rejected/{}", path(&rejection.source), rejection.id)
 }
 
 /// Says why a request was rejected. If there are several reasons, it shows the first, which is the

@@ -1,9 +1,8 @@
 //! The setup guide of a source. This page shows the address and the secret that the provider needs,
 //! and then whether the provider's next request is accepted.
 
-use super::rejected::rejection_path;
 use super::secret_form::{self, SecretOptions};
-use super::{path, status};
+use super::{path, rejection_path, status};
 use crate::console::parts::guide::{
     self, forward_command, notes, provider_cli, public_address_hint, receiver_end, test_command,
 };

@@ -1,10 +1,10 @@
 //! Streams new events as server-sent events:
 //! - `received`: a new event that matches the filter
 //! - `changed`: a recent event was erased, or its deliveries changed
-//! - `missed`: some events were skipped, because too many arrived at once or the log lost its end
+//! - `missed`: events were skipped, because too many arrived at once or a failover lost the newest
 //!
 //! The `id` of a message is the position after it. A client that reconnects with that id, or opens
-//! the stream with the position of a page, misses nothing in between.
+//! the stream with the position at which a console page was rendered, misses nothing in between.
 
 use super::{event_filter, summary};
 use crate::accounts;
@@ -58,9 +58,9 @@ const MAX_FOLLOWED: usize = 100;
 pub enum MessageFormat {
     /// As the API lists it.
     Json,
-    /// As a row of a page. Only `received` has the event's title.
+    /// As a row of a console page. Only `received` has the event's title.
     ListRow(fn(&RequestContext, &EventRow, &DeliverySummary, &Titles) -> String),
-    /// Without any data, for a page that only counts new events. Changes are not reported.
+    /// Without any data, for a console page that only counts new events. Changes are not reported.
     Empty,
 }
 
@@ -86,7 +86,7 @@ pub(crate) async fn live(
     context: RequestContext,
     Query(query): Query<LiveEventQuery>,
 ) -> Result<Response, Error> {
-    // `stream_events` reads `after`, because an empty position differs from a missing one.
+    // Ignore `after` here. `stream_events` reads it, to tell an empty value from a missing one.
     let LiveEventQuery {
         source,
         q,
@@ -331,8 +331,8 @@ impl EventStream {
     }
 
     /// A comment that keeps the connection alive and updates the client's position. Browsers hide
-    /// comments from JavaScript, so a page also gets a `heartbeat` event, which shows that it is
-    /// still connected.
+    /// comments from JavaScript, so a console page also gets a `heartbeat` event, which shows that
+    /// it is still connected.
     fn heartbeat(&self) -> String {
         let event = match self.format {
             MessageFormat::Json => "",
@@ -361,7 +361,7 @@ impl EventStream {
 
     /// Formats a new event, and starts to follow its changes.
     async fn received_message(&mut self, row: &EventRow) -> String {
-        // Without its title, the row shows the type.
+        // If the title cannot be read, the list shows the event's type instead.
         let titles = self.titles(row).await.unwrap_or_default();
 
         let deliveries = DeliverySummary::default();
@@ -392,10 +392,10 @@ impl EventStream {
     /// Returns false if the caller's permissions have changed. The client then reconnects and is
     /// authenticated again.
     ///
-    /// If the check itself fails, the stream gets no events until the next check. A caller who has
-    /// lost access could otherwise keep it by keeping the pool busy. An API stream stays open
-    /// meanwhile, but a page's stream ends, because the page says "Live" for as long as it is
-    /// connected.
+    /// If the check itself fails, the stream gets no events until the next check. Otherwise, a
+    /// caller whose access was revoked could go on receiving events by exhausting the pool. An API
+    /// stream stays open meanwhile, but a console page's stream ends, because the page says "Live"
+    /// for as long as it is connected.
     async fn check_access(&mut self) -> bool {
         let is_same =
             accounts::has_same_read_access(&self.context.state, &self.context.caller).await;

@@ -2,7 +2,7 @@
 //! the syntax, in which a *bare value* is one without a field, such as `cus_123`.
 
 use super::postings::Term;
-use super::terms::{bare_term, header_term, value_term, word_term};
+use super::terms::{bare_term, field_term, header_term, word_term};
 use super::with_masked;
 use hooks_core::FieldError;
 use hooks_filter::{
@@ -188,7 +188,7 @@ fn condition_terms(part: &Condition) -> Vec<Term> {
     };
 
     match (path[0].as_str(), &path[1..]) {
-        ("body", names) => vec![value_term(&names.join("."), value)],
+        ("body", names) => vec![field_term(&names.join("."), value)],
         ("headers", [name]) => vec![header_term(name, value)],
         ("type", []) => value.map(word_term).into_iter().collect(),
         _ => Vec::new(),

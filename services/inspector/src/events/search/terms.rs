@@ -1,4 +1,4 @@
-//! Terms of the index: hashes of values, of names, and of names with their values.
+//! The search index's keys (*terms*): hashes of a value, of a header or field name, or of both.
 
 use super::postings::{FIRST_HASH, Term};
 use super::{INDEX_LIMITS, MAX_INDEXED_BODY, with_masked};
@@ -16,7 +16,7 @@ const MAX_EXACT_DIGITS: usize = 15;
 
 /// Hashes a name and a value. `kind` keeps the terms of headers, bodies and so on apart.
 ///
-/// Collisions only cost a comparison, so the hash needs no secret key.
+/// A collision only adds an event to check against the search, so the hash needs no secret key.
 fn term(kind: u8, name: &str, value: Option<&str>) -> Term {
     let mut hasher = SipHasher13::new();
     hasher.write_u8(kind);
@@ -61,14 +61,14 @@ pub fn header_term(name: &str, value: Option<&str>) -> Term {
 
 /// The term of a field of the body, with or without its value. `path` has the names that lead to
 /// it.
-pub fn value_term(path: &str, value: Option<&str>) -> Term {
+pub fn field_term(path: &str, value: Option<&str>) -> Term {
     term(b'b', path, value)
 }
 
 /// The terms of an event, sorted. `has_body` is false if the body was too long to be read.
 ///
-/// Credentials are not indexed as bare values. A search ends its page after a fixed number of
-/// candidates, so somebody could otherwise confirm a guessed credential by where the page ends.
+/// Credentials are not indexed as bare values. A page of results ends after a fixed number of
+/// candidates (events that have the terms), so an early end would confirm a guessed credential.
 pub fn event_terms(
     ids: &[&str],
     event: &EventParts<'_>,
@@ -99,8 +99,8 @@ pub fn event_terms(
 
         let is_complete = indexes_body
             && document.each_value(INDEX_LIMITS, &mut |path, value| {
-                terms.push(value_term(path, None));
-                terms.extend(value.map(|value| value_term(path, Some(value))));
+                terms.push(field_term(path, None));
+                terms.extend(value.map(|value| field_term(path, Some(value))));
                 true
             });
         if !is_complete {

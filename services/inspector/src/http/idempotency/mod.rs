@@ -51,12 +51,13 @@ where
     ]);
     // The body may contain a password, which could be guessed from a plain hash. So the stored hash
     // also covers the caller's credential and the key.
-    let keyed_hash = digest(&[b"request", caller.as_bytes(), key.as_bytes(), &request_hash]);
+    let keyed_request_hash =
+        digest(&[b"request", caller.as_bytes(), key.as_bytes(), &request_hash]);
     let keyring = derive_keyring(&caller, key)?;
 
     let db = context.connection().await?;
-    if !store::begin(&db, &key_hash, &keyed_hash).await? {
-        return stored_response(&db, &keyring, &key_hash, &keyed_hash).await;
+    if !store::begin(&db, &key_hash, &keyed_request_hash).await? {
+        return stored_response(&db, &keyring, &key_hash, &keyed_request_hash).await;
     }
 
     // `work` takes its own connection. If each request used two, the pool could deadlock.
@@ -113,10 +114,10 @@ async fn stored_response(
     db: &Connection,
     keyring: &Keyring,
     key_hash: &[u8],
-    keyed_hash: &[u8],
+    keyed_request_hash: &[u8],
 ) -> Result<Response, Error> {
     let row = store::find(db, key_hash).await?.ok_or_else(in_progress)?;
-    if row.request_hash != keyed_hash {
+    if row.request_hash != keyed_request_hash {
         return Err(Error::unprocessable(
             ErrorCode::IdempotencyMismatch,
             "this key was used for a different request; use a new key",

@@ -54,16 +54,16 @@ const PAGE: PageLimit = PageLimit {
 /// subscription are never split, so they may exceed this.
 const MAX_CREATED: usize = 2_000;
 /// How many matches a subscription with a backlog collects before they are written. Few large
-/// writes are better, because each competes with claims for the cursor row. But a subscription that
-/// was full is only sure to have room for 500 deliveries (`filtered.sql`).
-const MAX_UNWRITTEN: usize = 400;
+/// writes are better, because each competes with claims for the cursor row. But it must stay below
+/// 500, because a subscription that was full may have no more room than that (`filtered.sql`).
+const MAX_MATCHES_BEFORE_WRITE: usize = 400;
 /// How often to write cursors if no event matches.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// When to look again at subscriptions that were full, or whose cursor was locked.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a round may read the newest events of a source before it writes its progress. Only
 /// large events take this long.
-const MAX_ROUND: Duration = Duration::from_millis(250);
+const NEWEST_EVENTS_TIME: Duration = Duration::from_millis(250);
 /// How long a round works on backlogs. It does several pages if it can, because starting a round
 /// reads all cursors, which costs more than a page.
 const BACKLOG_TIME: Duration = Duration::from_millis(50);
@@ -96,7 +96,7 @@ pub struct FilterTask {
     config: LiveConfig,
     /// The worker's version of the claim protocol (invariant "outdated workers do nothing").
     protocol: i32,
-    work: Arc<WorkList>,
+    work_list: Arc<WorkList>,
     metrics: Metrics,
     backoff: ReconnectBackoff,
     isolation: Isolation,
@@ -125,14 +125,14 @@ impl FilterTask {
         pool: Pool,
         config: LiveConfig,
         protocol: i32,
-        work: Arc<WorkList>,
+        work_list: Arc<WorkList>,
         metrics: Metrics,
     ) -> Self {
         Self {
             pool,
             config,
             protocol,
-            work,
+            work_list,
             metrics,
             backoff: ReconnectBackoff::default(),
             isolation: Isolation::default(),
@@ -456,8 +456,8 @@ impl FilterTask {
 
     /// Applies the filters of some subscriptions that are more than a page behind.
     ///
-    /// Each round picks one of their positions in rotation, and works from there only until
-    /// `deadline`, so that a long backlog does not hold up other subscriptions.
+    /// Each round starts at the cursor of one of them, taking turns, and works from there only
+    /// until `deadline`, so that a long backlog does not hold up other subscriptions.
     async fn advance_backlog(
         &mut self,
         connection: &Connection,
@@ -490,7 +490,7 @@ impl FilterTask {
         work: &mut SourceWork,
     ) -> Result<(), Error> {
         let started_at = Instant::now();
-        while started_at.elapsed() < MAX_ROUND
+        while started_at.elapsed() < NEWEST_EVENTS_TIME
             && let Some(position) = work.first_position_in_newest_page()
         {
             self.apply_page(connection, source, position, work).await?;
@@ -588,7 +588,7 @@ impl FilterTask {
 
         for progress in chunk {
             if !progress.matching.is_empty() {
-                self.work.add(&progress.id);
+                self.work_list.add(&progress.id);
             }
         }
         Ok(())
@@ -646,7 +646,7 @@ impl SourceWork {
     fn has_many_matches(&self) -> bool {
         self.subscriptions
             .iter()
-            .any(|progress| progress.matching.len() >= MAX_UNWRITTEN)
+            .any(|progress| progress.matching.len() >= MAX_MATCHES_BEFORE_WRITE)
     }
 }
 

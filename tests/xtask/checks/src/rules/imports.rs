@@ -28,8 +28,8 @@ const LAYERS: [(&str, &str); 6] = [
     ),
     (
         "inspector",
-        "app routes console alerts overview erasure findings events push accounts sources problems \
-         audit event_log ui http state",
+        "app routes console alerts overview erasure findings events push audit accounts sources \
+         problems event_log ui http state",
     ),
     ("inspector/domain", "push event_log wording"),
     (

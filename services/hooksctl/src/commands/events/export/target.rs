@@ -116,7 +116,8 @@ impl ExportTarget {
         let Some(OutputFile { path, file, .. }) = &self.file else {
             return Ok(());
         };
-        durable::finish(file, path).with_context(|| format!("{} cannot be written", path.display()))
+        durable::sync_file_and_name(file, path)
+            .with_context(|| format!("{} cannot be written", path.display()))
     }
 
     /// Removes the file if this run has created it and written nothing, because an empty file would

@@ -13,7 +13,9 @@ use crate::args::search::{EventSelection, SearchArgs};
 use crate::args::state::one_of;
 use crate::error::CommandError;
 use crate::output::fields::List;
-use crate::output::{Hint, hooksctl, note, printable, quoted, role, step, with_commands};
+use crate::output::{
+    Hint, hooksctl, labelled_command, note, printable, quoted, role, with_commands,
+};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
@@ -191,7 +193,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
     // If there are no hints, `empty_message` has already suggested this command.
     if !hints.is_empty() && selection.search.needs_body() && role::may_be_admin() {
         let command = list_containing(&selection);
-        note(&step("To find a text anywhere", &command));
+        note(&labelled_command("To find a text anywhere", &command));
     }
     Ok(())
 }

@@ -24,8 +24,8 @@ use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_push_api::Outcome;
 use maud::{Markup, Render, html};
 
-/// The ids of the two elements that the page "Subscription created" loads from this page, to show
-/// the result without navigating away.
+/// The ids of two elements of the test's result page. The page "Subscription created" fetches them
+/// to show the result without navigating away.
 pub const RESULT_ID: &str = "test-delivery-result";
 pub const RESPONSE_ID: &str = "test-delivery-response";
 pub const PART_IDS: &str = "test-delivery-result test-delivery-response";
