@@ -11,7 +11,8 @@ create table hooks_relay.source_heads (
     source text primary key,
     last_sequence bigint not null default 0 check (last_sequence >= 0),
     last_received_at timestamptz not null default 'epoch',
-    -- The last sample of `hooksctl send` that ended a batch.
+    -- If the last batch ended with a sample of `hooksctl send`, its sequence. Otherwise this column
+    -- and the next two are null.
     last_sample_sequence bigint,
     -- `sequence_without_samples` and `received_at_without_samples` are where the provider's newest
     -- event had left the head at that time. Read them through the view `provider_heads`.

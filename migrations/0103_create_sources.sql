@@ -30,7 +30,7 @@ create table hooks_relay.sources (
     -- Whether the provider sends the secret in a handshake, and none is configured.
     expects_handshake bool not null default false,
     -- The first secret is accepted for ten minutes from this time, which is when the source was
-    -- added, or when an operator allowed a handshake.
+    -- added, its verifier changed, or an operator allowed a handshake.
     handshake_opened_at timestamptz not null default clock_timestamp(),
 
     -- The remaining columns define a managed source (ADR 24). `verifier` is null for other sources.

@@ -27,7 +27,7 @@ create table hooks_relay.subscriptions (
     signing text not null default 'hooks',
     -- The signing `secret`. After a change, requests are also signed with `previous_secret` until
     -- `previous_secret_until`. Both are encrypted with AES-256-GCM, which also authenticates the
-    -- subscription's id and the name of the column.
+    -- subscription's id and the name of the column. Deleting the subscription empties them.
     secret bytea not null,
     previous_secret bytea,
     previous_secret_until timestamptz,
@@ -308,8 +308,8 @@ create table hooks_relay.changed_keys (
 alter table hooks_relay.changed_keys replica identity full;
 create index changed_keys_by_subscription on hooks_relay.changed_keys (subscription_id, key_hash);
 
--- The deliveries that have got 410 Gone since their subscription's last success. Five disable it.
--- They are not counted in the cursor row, because recording a success must not lock that row.
+-- The deliveries that have got 410 Gone since their subscription's last success. Five disable it,
+-- and are then deleted. The cursor row has no such count, because a success must not lock that row.
 create table hooks_relay.gone_deliveries (
     subscription_id text collate "C" not null
         references hooks_relay.subscription_cursors on delete cascade,

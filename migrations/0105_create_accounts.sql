@@ -12,7 +12,7 @@ create table hooks_relay.users (
     role text not null check (role in ('admin', 'operator', 'member')),
     -- The sources that the user may read and create tokens for. Administrators may read all.
     scopes text[] not null default '{}',
-    -- Argon2id, as a PHC string.
+    -- Argon2id as a PHC string, or `!` for an account without a password.
     password_hash text not null,
     created_at timestamptz not null default now(),
     -- When an administrator took away the user's access.

@@ -79,7 +79,7 @@ create table hooks_relay.missing_periods (
     cause text not null,
     -- Identifies the occurrence, such as by a process's id, so that it is recorded only once.
     evidence text not null,
-    -- The period lasted from `since` to `until`, which is null until ingest's next heartbeat.
+    -- The period lasted from `since` to `until`, which is null while ingest isn't back.
     since timestamptz not null,
     until timestamptz,
     -- Only for `rejected`: the `source`, and how many of its provider's `requests` it rejected.

@@ -46,7 +46,7 @@ begin
         exit when dependents is null;
         if not has_dropped then
             raise 'drop your own objects that depend on the views or functions of hooks_relay: %',
-                dependents;
+                replace(dependents, e'\n', '; ');
         end if;
     end loop;
 end

@@ -65,7 +65,7 @@ pub struct Args {
     /// Email address, `token NAME`, or id
     #[arg(long, value_name = "ACTOR")]
     actor: Option<String>,
-    /// Action such as push.pause, or push. for all of them
+    /// Such as source.update, or source. for all of them
     #[arg(long, value_name = "ACTION")]
     action: Option<String>,
     /// TYPE:ID, or id of a subscription or delivery

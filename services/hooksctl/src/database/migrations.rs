@@ -55,25 +55,42 @@ pub(crate) async fn migrate(
         .await
         .map_err(readable)?;
 
-    let result = migrate_locked(connection, role_options, passwords).await;
+    let mut report = MigrationReport::default();
+    let result = migrate_locked(connection, role_options, passwords, &mut report).await;
 
     // An error is harmless here, because PostgreSQL releases the lock when a broken session ends.
     let _ = connection
         .execute("select pg_advisory_unlock($1)", &[&MIGRATION_LOCK])
         .await;
-    result
+
+    if let Err(error) = result {
+        // Changes of the roles have been committed, so the next run would not mention them.
+        for warning in &report.warnings {
+            eprintln!("warning: {warning}");
+        }
+        return Err(error);
+    }
+    Ok(report)
 }
 
 async fn migrate_locked(
     connection: &mut Connection,
     role_options: &RoleOptions,
     passwords: PasswordLookup<'_>,
-) -> Result<MigrationReport> {
+    report: &mut MigrationReport,
+) -> Result<()> {
     check_server(connection).await?;
     let roles = Roles::choose(connection, role_options).await?;
     check_rights(connection).await?;
 
-    let mut report = MigrationReport::default();
+    // Refuse before the roles change, because that could lock out the services that still run.
+    if may_read_version(connection).await? {
+        let version = newest_version(connection).await?;
+        if conversion::OLD_VERSIONS.contains(&version) {
+            conversion::check(connection, version).await?;
+        }
+    }
+
     let owner = match &roles {
         Some(roles) => {
             report.warnings = roles.create(connection, passwords).await?;
@@ -105,8 +122,8 @@ async fn migrate_locked(
         report.warnings.push(warning.to_owned());
     } else if conversion::OLD_VERSIONS.contains(&version) {
         let migrations = embedded_migrations()?;
-        let warning = conversion::convert(connection, version, &migrations, grants).await?;
-        report.warnings.extend(warning);
+        let warnings = conversion::convert(connection, version, &migrations, grants).await?;
+        report.warnings.extend(warnings);
         report.applied.push(CONVERSION.to_owned());
     } else {
         report.applied = repeatable::install_helpers(connection).await?;
@@ -122,8 +139,7 @@ async fn migrate_locked(
     connection
         .batch_execute("reset role")
         .await
-        .map_err(readable)?;
-    Ok(report)
+        .map_err(readable)
 }
 
 /// Gives the database an id if it has none, as after a copy by logical replication (ADR 17).
@@ -150,6 +166,16 @@ async fn run_migrations(connection: &mut Connection) -> Result<Vec<String>> {
         .iter()
         .map(Migration::to_string)
         .collect())
+}
+
+/// Whether the user can read the schema's version without first becoming a member of its owner.
+async fn may_read_version(connection: &Connection) -> Result<bool> {
+    let query = "select exists (
+        select from pg_tables
+        where schemaname = 'hooks_relay' and tablename = 'schema_versions'
+            and pg_has_role(tableowner, 'usage'))";
+    let row = connection.query_one(query, &[]).await.map_err(readable)?;
+    Ok(row.get(0))
 }
 
 /// The version of the database's newest migration, or 0 if it has none.

@@ -178,26 +178,53 @@ async fn conversion_is_refused_while_a_service_of_1_x_sends_heartbeats() {
             (gen_random_uuid(), 'inspector', '2.0.0', '', now(), now() + interval '1 hour')";
     execute(&db, processes).await;
 
+    let other_prefix = format!("{}x", role_prefix(&db));
+    let to_other_roles = ["migrate", "--role-prefix", &other_prefix];
+    let before = dump(&db, &["--schema-only"]).await;
+
     let heartbeat = "update service_instances set seen_at = now() where service = 'ingest'";
     let heartbeats = until(TIMEOUT, "migrate ends", async || {
         execute(&db, heartbeat).await;
         false
     });
     let output = tokio::select! {
-        output = migrate(&db) => output,
+        output = ctl(&db, &to_other_roles) => output,
         () = heartbeats => unreachable!("the condition is never true"),
     };
     assert_says(&output, 4, &["still using the database (ingest)"]);
-    assert_eq!(
-        text(&db, "select max(version) from schema_versions").await,
-        "9"
-    );
+    assert_same(&before, &dump(&db, &["--schema-only"]).await);
 
     // A killed process leaves its row behind.
     let killed = "update service_instances set seen_at = now() - interval '28 seconds'
         where service = 'ingest'";
     execute(&db, killed).await;
     migrate(&db).await.expect_success();
+}
+
+#[tokio::test]
+async fn conversion_is_refused_if_a_service_starts_while_it_waits_for_locks() {
+    let db = database_of_1_2().await;
+    let starting = db.client().await;
+    let first_heartbeat = "begin;
+        insert into service_instances (id, service, version, config_hash, started_at, seen_at)
+        values (gen_random_uuid(), 'ingest', '1.2.0', '', now(), now() + interval '1 hour')";
+    starting
+        .batch_execute(first_heartbeat)
+        .await
+        .expect("a row");
+
+    let commit = async {
+        let waits = "exists (select from pg_locks
+            where relation = 'service_instances'::regclass and not granted)";
+        until(TIMEOUT, "migrate waits", async || {
+            text(&db, waits).await == "true"
+        })
+        .await;
+        starting.batch_execute("commit").await.expect("commit");
+    };
+    let (output, ()) = tokio::join!(migrate(&db), commit);
+
+    assert_says(&output, 4, &["was not converted", "the database (ingest)"]);
 }
 
 #[tokio::test]

@@ -343,7 +343,7 @@ async fn list_names_a_removed_source_with_subscriptions() {
     assert!(
         listed
             .stdout
-            .contains("not in hooks.yaml, but its events still go to 1 subscription"),
+            .contains("Not in hooks.yaml, but it still has 1 subscription"),
         "{}",
         listed.stdout
     );

@@ -119,11 +119,18 @@ fn check_keys(entry: &Value) -> Validation<Members> {
     };
 
     let keys = valid_keys();
-    let errors: Vec<_> = members
+    let mut errors: Vec<_> = members
         .keys()
         .filter(|name| !keys.contains(name))
         .map(|name| unknown_key_error(name, &keys))
         .collect();
+    if members
+        .get("on_failure")
+        .is_some_and(|value| value == "park")
+    {
+        let advice = "`park` is a name of 1.x; write `continue`";
+        errors.push(FieldError::new("on_failure", advice));
+    }
 
     if errors.is_empty() {
         Ok(members.clone())

@@ -13,6 +13,9 @@ pub enum Error {
     NotOwner { me: String, owner: String },
     #[error("the database has no schema hooks_relay; run `hooksctl migrate`")]
     NoSchema,
+    /// The schema doesn't fit this build, so its rules for deleting may not either.
+    #[error("{0}")]
+    OtherSchema(String),
     #[error("{}", describe(.0))]
     Database(#[from] tokio_postgres::Error),
     #[error("cannot read the sources, so nothing was deleted: {0}")]

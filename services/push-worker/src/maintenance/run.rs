@@ -6,7 +6,7 @@ use super::report::MaintenanceReport;
 use super::settings::MaintenanceSettings;
 use super::{compaction, history, partition, retention, statements};
 use hooks_core::config::Retention;
-use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, Query, connect};
+use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, Query, check_schema, connect};
 use hooks_core::query;
 use hooks_push_api::retention::Retentions;
 use std::time::Duration;
@@ -77,6 +77,11 @@ pub async fn run_once(
     connection: &Connection,
     settings: &MaintenanceSettings,
 ) -> Result<RunResult, Error> {
+    let schema = check_schema(connection).await?;
+    if let Some(problem) = schema.problem("hooksctl migrate") {
+        return Err(Error::OtherSchema(problem));
+    }
+
     let has_lock: bool = connection
         .query_one("select pg_try_advisory_lock($1)", &[&ADVISORY_LOCK_KEY])
         .await?

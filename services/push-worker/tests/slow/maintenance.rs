@@ -241,6 +241,18 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
 }
 
 #[tokio::test]
+async fn nothing_runs_on_the_schema_of_another_build() {
+    let db = TestDb::create().await;
+    let newer = "insert into schema_versions (version, oldest_build) values (1000, 1000)";
+    db.execute(newer, &[]).await;
+
+    let result = maintenance::run_once(&open(&db).await, &settings()).await;
+
+    let error = result.expect_err("the schema is too new").to_string();
+    assert!(error.contains("start a newer build"), "{error}");
+}
+
+#[tokio::test]
 async fn role_that_does_not_own_the_tables_is_rejected() {
     let db = TestDb::create().await;
     let rejected = maintenance::open(&target(&db.url_for("push_worker"))).await;

@@ -38,7 +38,7 @@ async fn check_old_transaction(connection: &Connection, report: &mut DoctorRepor
 
     let detail = format!(
         "process {pid} (role {role}, application `{application}`) has kept a transaction open \
-         {age}. Push gets slower until it ends. Wait if it is a backup, or end it with \
+         {age}. Delivery gets slower until it ends. Wait if it is a backup, or end it with \
          `select pg_terminate_backend({pid})`"
     );
     report.add(CheckResult::warning("old transaction", printable(&detail)))

@@ -57,7 +57,7 @@ pub struct Args {
     containing: Option<String>,
     #[command(flatten)]
     matching: Where,
-    /// Only events from this source; repeatable [default: all]
+    /// Only from this source; repeatable [default: all]
     #[arg(long, value_name = "NAME")]
     source: Vec<String>,
     #[command(flatten)]

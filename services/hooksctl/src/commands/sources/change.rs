@@ -179,7 +179,7 @@ pub struct SetSecretArgs {
     overlap: Option<Duration>,
     /// Invalidate the old secret now
     ///
-    /// Push then no longer renews the signatures of events that only the old secret verifies,
+    /// hooks then no longer renews the signatures of events that only the old secret verifies,
     /// because they may be forged. The command first shows how many events are undelivered, and on
     /// a terminal offers to cancel them.
     #[arg(long, conflicts_with = "overlap")]

@@ -45,18 +45,9 @@ const STEPS: [(i32, &str); 6] = [
     (15, sql_file!("15_rename_terms.sql")),
 ];
 
-/// Brings a database with the schema `version` to the newest of `migrations`, in one transaction.
-/// Returns a warning if subscriptions to alerts may need a change.
-///
-/// # Errors
-/// If the database is older than 1.2.0, a service of 1.x still runs, events wait in an outbox, or a
-/// statement fails. The database is then unchanged.
-pub(crate) async fn convert(
-    connection: &Connection,
-    version: i32,
-    migrations: &[Migration],
-    grants: Option<String>,
-) -> Result<Option<String>> {
+/// Fails if a database with the schema `version` is too old to convert, or if a service of 1.x
+/// still uses it. Waits while that is unclear, as it is after a service was killed.
+pub(crate) async fn check(connection: &Connection, version: i32) -> Result<()> {
     if version < VERSION_OF_1_2 {
         let message = format!(
             "the database is from a build before 1.2.0 (schema version {version}), which this \
@@ -66,7 +57,69 @@ pub(crate) async fn convert(
         return Err(CommandError::rejected(message).into());
     }
 
-    until_services_have_stopped(connection).await?;
+    let began = Instant::now();
+    let Some(first) = running_services(connection).await? else {
+        return Ok(());
+    };
+    eprintln!(
+        "waiting to see whether these services of 1.x have stopped: {}",
+        first.names
+    );
+
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let Some(running) = running_services(connection).await? else {
+            return Ok(());
+        };
+
+        let is_alive = running.last_heartbeat > first.last_heartbeat;
+        if is_alive || began.elapsed() > MAX_WAIT {
+            return Err(running.error().into());
+        }
+    }
+}
+
+/// The services of 1.x that may still run.
+struct RunningServices {
+    /// Separated by commas.
+    names: String,
+    last_heartbeat: Option<OffsetDateTime>,
+}
+
+impl RunningServices {
+    fn error(&self) -> CommandError {
+        CommandError::rejected(format!(
+            "services of 1.x are still using the database ({}), and would fail after its \
+             conversion. Stop them and the maintenance job, and then migrate again. The upgrade \
+             guide has the steps",
+            self.names
+        ))
+    }
+}
+
+async fn running_services(connection: &Connection) -> Result<Option<RunningServices>> {
+    let query = include_str!("running_services.sql");
+    let row = connection.query_opt(query, &[]).await;
+    let row = row.map_err(statement_error)?;
+
+    Ok(row.map(|row| RunningServices {
+        names: printable(row.get("names")),
+        last_heartbeat: row.get("last_heartbeat"),
+    }))
+}
+
+/// Brings a database with the schema `version` to the newest of `migrations`, in one transaction.
+/// Returns warnings.
+///
+/// # Errors
+/// As [`check`], and if events wait in an outbox or a statement fails. Nothing is converted then.
+pub(crate) async fn convert(
+    connection: &Connection,
+    version: i32,
+    migrations: &[Migration],
+    grants: Option<String>,
+) -> Result<Vec<String>> {
+    check(connection, version).await?;
 
     let conversion = async {
         if version <= LAST_VERSION_WITH_OUTBOX {
@@ -75,44 +128,14 @@ pub(crate) async fn convert(
         apply(connection, version, migrations, grants).await?;
         removed_alert_types(connection).await
     };
-    transaction(connection, conversion)
+    let alerts_warning = transaction(connection, conversion)
         .await
-        .context("the database of 1.x was not converted")
-}
+        .context("the database of 1.x was not converted")?;
 
-/// Waits while it is unclear whether a service of 1.x still runs, and fails if one does.
-async fn until_services_have_stopped(connection: &Connection) -> Result<()> {
-    let began = Instant::now();
-    let now = connection.query_one("select now()", &[]).await;
-    let began_at: OffsetDateTime = now.map_err(statement_error)?.get(0);
-
-    let mut has_said_why = false;
-    loop {
-        let query = include_str!("running_services.sql");
-        let rows = connection.query(query, &[&began_at]).await;
-        let rows = rows.map_err(statement_error)?;
-        if rows.is_empty() {
-            return Ok(());
-        }
-
-        let names: Vec<String> = rows.iter().map(|row| printable(row.get(0))).collect();
-        let names = names.join(", ");
-        let is_alive = rows.iter().any(|row| row.get("is_alive"));
-        if is_alive || began.elapsed() > MAX_WAIT {
-            let message = format!(
-                "services of 1.x are still using the database ({names}), and would fail once it is \
-                 converted. Stop them and the maintenance job, and then migrate again. The upgrade \
-                 guide has the steps. The database was not converted"
-            );
-            return Err(CommandError::rejected(message).into());
-        }
-
-        if !has_said_why {
-            eprintln!("waiting to see whether these services of 1.x have stopped: {names}");
-            has_said_why = true;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    let mut warnings =
+        vec!["the database was converted, so 1.x no longer works with it".to_owned()];
+    warnings.extend(alerts_warning);
+    Ok(warnings)
 }
 
 /// Converts the tables, and creates this build's functions, views, triggers and grants.
@@ -125,6 +148,12 @@ async fn apply(
     let run = async |sql: &str| connection.batch_execute(sql).await.map_err(statement_error);
 
     run(sql_file!("prepare.sql")).await?;
+
+    // A service may have started while that step waited for its locks.
+    if let Some(running) = running_services(connection).await? {
+        return Err(running.error().into());
+    }
+
     let helpers = repeatable::run(connection, repeatable::HELPERS).await;
     helpers.map_err(statement_error)?;
 

@@ -569,12 +569,19 @@ ingest: {lanes: 2}
 subscribe: {catch_up_reads: 2, lanes: 2}
 sources:
   a: {verifier: github, secret: s, resign: false, allowed_origins: []}
+";
+    // Subscriptions are checked only once the sources are valid.
+    let subscriptions = "
+database_url: postgres://h/d
+sources:
+  a: {verifier: github, secret: s}
 push:
   subscriptions:
     shop: {source: a, url: 'http://a', latest_only: 1s, record_response: 1, resign: false}
+    other: {source: a, url: 'http://a', on_failure: park}
 ";
 
-    let message = errors(text, Service::Hooksctl);
+    let message = errors(text, Service::Hooksctl) + &errors(subscriptions, Service::Hooksctl);
 
     for (old, new) in [
         ("ingest.lanes", "writers"),
@@ -588,6 +595,7 @@ push:
         let advice = format!("{old}: is a name of 1.x; rename it to `{new}`");
         assert!(message.contains(&advice), "{message}");
     }
+    assert!(message.contains("write `continue`"), "{message}");
     assert!(
         message.contains("subscribe.lanes: unknown key"),
         "{message}"

@@ -379,7 +379,7 @@ pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
 
     if cancelled == 0 {
         return Err(Error::invalid(
-            "nothing was cancelled, because no pending or failed delivery matches; reload the list",
+            "nothing was cancelled, because no undelivered event matches; reload the list",
         ));
     }
 

@@ -971,7 +971,7 @@ sections:
       sdk_max_age:
         type: seconds
         otherwise: "`max_age`, if you set it"
-        about: The age that the provider's SDK accepts. Push renews signatures before then.
+        about: The age that the provider's SDK accepts. Push-workers renew signatures before then.
 
   - id: key
     title: Key derivation
