@@ -581,7 +581,11 @@ push:
     other: {source: a, url: 'http://a', on_failure: park}
 ";
 
-    let message = errors(text, Service::Hooksctl) + &errors(subscriptions, Service::Hooksctl);
+    let mut message = errors(text, Service::Hooksctl);
+    let config = read(subscriptions, Service::Hooksctl).expect("valid sources");
+    for error in hooks_push_api::declared::check(&config, &config.push).expect_err("old keys") {
+        message += &error.to_string();
+    }
 
     for (old, new) in [
         ("ingest.lanes", "writers"),
