@@ -40,6 +40,7 @@ const LISTS_OF_EVENTS: &[&str] = &[
     "last=24h",
     "until={middle}",
     "from={middle}",
+    "from=1970-01-01T00:00:00Z",
     "from={middle}&until={middle}",
     "source=beta&until={middle}&state=delivered",
     "source=alpha&until={middle}&q=data.kind = ping",
