@@ -214,8 +214,9 @@ async fn conversion_is_refused_if_a_service_starts_while_it_waits_for_locks() {
         .expect("a row");
 
     let commit = async {
-        let waits = "exists (select from pg_locks
-            where relation = 'service_instances'::regclass and not granted)";
+        let waits = "exists (select from pg_stat_activity
+            where datname = current_database() and query like '%lock_for_migration(variadic%'
+                and application_name = 'hooksctl migrate')";
         until(TIMEOUT, "migrate waits", async || {
             text(&db, waits).await == "true"
         })
