@@ -30,7 +30,7 @@ pub fn url() -> Option<Secret> {
     }
 }
 
-/// The keys that encrypt secrets in the database that [`url`] names. Uses the keys of `hooksctl
+/// The keys that encrypt secrets in the database that [`url()`] names. Uses the keys of `hooksctl
 /// dev` only if the environment sets no keys and names no other database.
 pub fn keyring() -> Result<Keyring> {
     let dev_keys = dev_keys_file();

@@ -512,7 +512,7 @@ async fn read_matches(
         .map_err(|_| Error::Internal)
 }
 
-/// The result of [`search_among`].
+/// The result of `search_among`.
 #[derive(Debug, Default)]
 pub struct SearchMatches {
     /// The source and sequence of each event that matches.

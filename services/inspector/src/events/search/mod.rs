@@ -18,7 +18,7 @@ use hooks_filter::{Document, EventParts, WalkLimits};
 use hooks_verify::Locations;
 
 /// Maximum size of an indexed body, in bytes. An event whose body is longer or exceeds
-/// [`INDEX_LIMITS`] is marked as [`PARTIAL`], and is a candidate in every search of bodies.
+/// `INDEX_LIMITS` is marked as [`PARTIAL`], and is a candidate in every search of bodies.
 pub const MAX_INDEXED_BODY: i64 = 256 * 1024;
 /// Limits the work of walking through a body's fields. For an ordinary body, the walk's `cost` is
 /// at most five times the body's size.
