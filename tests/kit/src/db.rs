@@ -200,6 +200,24 @@ impl TestDb {
         .await;
     }
 
+    /// Runs `sql` in a transaction, which commits once `request` waits for one of its locks.
+    pub async fn overtake<T>(&self, request: impl Future<Output = T>, sql: &str) -> T {
+        let locker = self.client().await;
+        let row = locker.query_one("select pg_backend_pid()", &[]).await;
+        let pid: i32 = row.expect("a process id").get(0);
+        let begin = format!("begin; {sql}");
+        locker.batch_execute(&begin).await.expect(sql);
+
+        let commit = async {
+            let is_waiting = format!(
+                "exists (select from pg_stat_activity where {pid} = any(pg_blocking_pids(pid)))"
+            );
+            self.wait_for(&is_waiting, "true").await;
+            locker.batch_execute("commit").await.expect("a commit");
+        };
+        tokio::join!(request, commit).0
+    }
+
     /// Calls `run` with a connection that nothing else uses. On an error, panics and shows `sql`.
     pub(crate) async fn with_idle<T>(
         &self,

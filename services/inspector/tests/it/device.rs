@@ -187,7 +187,7 @@ async fn approval_fails_if_a_reset_overtakes_it() {
     let pairing = start(&app, json!({})).await;
 
     let approval = approve(&app, &ada, &pairing, PASSWORD, &["account"]);
-    assert_eq!(app.overtake(approval, RESET_PASSWORDS).await, 401);
+    assert_eq!(app.db.overtake(approval, RESET_PASSWORDS).await, 401);
 
     assert_eq!(poll(&app, &pairing).await.0, 202);
 }

@@ -340,7 +340,7 @@ async fn sign_in_fails_if_a_reset_or_deactivation_overtakes_it() {
         app.db.execute("delete from sessions", &[]).await;
 
         let sign_in = app.try_sign_in("mem@example.com", PASSWORD, &[]);
-        let response = app.overtake(sign_in, change).await;
+        let response = app.db.overtake(sign_in, change).await;
 
         assert_eq!(response.status, 401, "{change}");
         assert!(app.db.query("select from sessions", &[]).await.is_empty());

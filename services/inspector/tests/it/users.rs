@@ -203,7 +203,7 @@ async fn password_change_does_not_undo_a_reset_that_overtakes_it() {
         ("new_password", "another fine password"),
     ];
     let change = app.form(Some(&ada), "/me/password", &fields);
-    assert_eq!(app.overtake(change, RESET_PASSWORDS).await.status, 401);
+    assert_eq!(app.db.overtake(change, RESET_PASSWORDS).await.status, 401);
 
     let reset_users = "select from users where password_hash = 'reset'";
     assert_eq!(app.db.query(reset_users, &[]).await.len(), 1);
@@ -221,7 +221,7 @@ async fn reset_ends_the_session_of_a_sign_in_that_overtakes_it() {
     let sign_in = "select from users for no key update;
         insert into sessions (id, user_id, secret_hash, expires_at, user_agent)
         select gen_random_uuid(), id, sha256('x'), now() + interval '1 day', '' from users";
-    assert_eq!(app.overtake(reset, sign_in).await.status, 204);
+    assert_eq!(app.db.overtake(reset, sign_in).await.status, 204);
 
     assert!(app.db.query("select from sessions", &[]).await.is_empty());
 }
@@ -236,7 +236,7 @@ async fn audit_export_is_cut_off_when_its_administrator_is_demoted() {
 
     let export = app.get(As::Browser(&ada), "/api/audit/export");
     let demote = "lock table audit; update users set role = 'member'";
-    let response = app.overtake(export, demote).await;
+    let response = app.db.overtake(export, demote).await;
 
     assert_eq!(response.status, 200);
     assert!(!response.complete);

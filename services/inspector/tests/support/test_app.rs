@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 pub const PASSWORD: &str = "correct horse battery";
 
-/// Resets the password of every user, for [`TestApp::overtake`].
+/// Resets the password of every user, for [`TestDb::overtake`].
 pub const RESET_PASSWORDS: &str =
     "select from users for update; update users set password_hash = 'reset'";
 
@@ -354,24 +354,6 @@ impl TestApp {
             }
         })
         .await;
-    }
-
-    /// Runs `sql` in a transaction, which commits once the request waits for one of its locks.
-    pub async fn overtake<T>(&self, request: impl Future<Output = T>, sql: &str) -> T {
-        let locker = self.db.client().await;
-        let row = locker.query_one("select pg_backend_pid()", &[]).await;
-        let pid: i32 = row.expect("a process id").get(0);
-        let begin = format!("begin; {sql}");
-        locker.batch_execute(&begin).await.expect(sql);
-
-        let commit = async {
-            let is_waiting = format!(
-                "exists (select from pg_stat_activity where {pid} = any(pg_blocking_pids(pid)))"
-            );
-            self.db.wait_for(&is_waiting, "true").await;
-            locker.batch_execute("commit").await.expect("a commit");
-        };
-        tokio::join!(request, commit).0
     }
 
     /// The actions in the audit log with their outcomes, oldest first.

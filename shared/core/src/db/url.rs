@@ -29,7 +29,7 @@ const KEEPALIVES_COUNT: u32 = 3;
 /// The address of a database and how to connect to it. Clones share what they learn about its
 /// hosts. `Debug` does not show the password.
 #[derive(Clone, derive_more::Debug)]
-#[debug("Target({:?})", hosts.entries)]
+#[debug("DatabaseTarget({:?})", hosts.entries)]
 pub struct DatabaseTarget {
     /// All connection settings except the hosts.
     base: Arc<tokio_postgres::Config>,

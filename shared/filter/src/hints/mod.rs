@@ -80,7 +80,7 @@ impl RecentEvents {
 
 /// A recent event of a searched source.
 #[derive(derive_more::Debug)]
-#[debug("Sample {{ .. }}")]
+#[debug("SampleEvent {{ .. }}")]
 pub struct SampleEvent {
     /// The event's content. The caller must have masked the credentials in headers and target.
     pub document: Document,

@@ -11,6 +11,8 @@ use serde_json::json;
 /// The password of `Relay::user`.
 const PASSWORD: &str = "a long enough phrase";
 const CONNECTED: &str = "users where oidc_subject is not null";
+/// What an administrator's reset of the only user's password does.
+const RESET_PASSWORD: &str = "update users set password_hash = 'reset'; delete from sessions";
 
 async fn with_password(setup: &Setup, name: &str) -> Browser {
     let mut browser = setup.browser().await;
@@ -177,6 +179,35 @@ async fn connecting_needs_the_password_the_same_session_and_an_unused_identity()
         "a password would outlast the removal at the provider"
     );
     assert!(!with_password(&setup, "grace").await.is_signed_in().await);
+}
+
+#[tokio::test]
+async fn connecting_does_not_begin_if_a_reset_overtakes_the_password_check() {
+    let setup = Setup::start().await;
+    setup.relay.user("ada", "admin", &[]).await;
+    let mut ada = with_password(&setup, "ada").await;
+
+    let press = ada.press("/me", &[("password", PASSWORD)]);
+    let page = setup.relay.db.overtake(press, RESET_PASSWORD).await;
+
+    assert_eq!(page.status, 401);
+    assert!(authorization(&page).is_none());
+}
+
+#[tokio::test]
+async fn connecting_does_not_undo_a_reset_that_overtakes_the_callback() {
+    let setup = Setup::start().await;
+    setup.relay.user("ada", "admin", &[]).await;
+    let mut ada = with_password(&setup, "ada").await;
+    let started = ada.start("/me", &[("password", PASSWORD)]).await;
+    setup.provider.issue(&started, &json!({}));
+
+    let callback = started.callback();
+    let db = &setup.relay.db;
+    db.overtake(ada.get(&callback), RESET_PASSWORD).await;
+
+    assert_eq!(setup.count(CONNECTED).await, 0);
+    assert_eq!(setup.count("sessions").await, 0);
 }
 
 #[tokio::test]
