@@ -2,7 +2,15 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { deliveries, folder, hooksctl, program, urls, write } from "../kit/relay.mjs";
+import {
+  deliveries,
+  folder,
+  hooksctl,
+  program,
+  retryDeliveries,
+  urls,
+  write,
+} from "../kit/relay.mjs";
 import { until } from "../kit/until.mjs";
 import { postEvent, SECRET } from "./providers.mjs";
 
@@ -46,11 +54,8 @@ class Source {
     return terminal("subscriptions", "update", this.name, ...flags);
   }
 
-  /** Retries all deliveries now, unless the relay has already done so. They may fail again. */
-  async retry() {
-    await hooksctl("deliveries", "retry", "--subscription", this.name, "--yes").catch((error) =>
-      assert.match(error.stderr, /no matching delivery|have failed/),
-    );
+  retry() {
+    return retryDeliveries(this.name);
   }
 
   /** Waits until `count` deliveries meet a condition, and returns them. */

@@ -37,6 +37,18 @@ export const sql = (statement) =>
 export const subscribe = (name, source, url, ...flags) =>
   hooksctl("subscriptions", "add", source, url, "--name", name, ...flags);
 
+/**
+ * Retries a subscription's deliveries now. They may fail again, and a push-worker may claim them
+ * first, before or after the command has counted them.
+ */
+export async function retryDeliveries(name) {
+  try {
+    await hooksctl("deliveries", "retry", "--subscription", name, "--yes");
+  } catch (error) {
+    assert.match(error.stderr, /have failed|no matching delivery|nothing was retried/);
+  }
+}
+
 export async function deliveries(name, ...flags) {
   return lines(
     await hooksctl("deliveries", "list", "--subscription", name, "--json", ...flags),

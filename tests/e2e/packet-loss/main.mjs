@@ -4,7 +4,16 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { folder, hooksctl, path, program, run, send, sql, subscribe } from "../kit/relay.mjs";
+import {
+  folder,
+  path,
+  program,
+  retryDeliveries,
+  run,
+  send,
+  sql,
+  subscribe,
+} from "../kit/relay.mjs";
 import { until } from "../kit/until.mjs";
 import * as network from "./network.mjs";
 
@@ -13,9 +22,6 @@ import * as network from "./network.mjs";
  * the newer events can overtake the old request.
  */
 const OUTAGE_MS = 35_000;
-/** Exit codes of hooksctl. */
-const NOTHING_MATCHES = 3;
-const FAILED = 1;
 const KEY_FILE = path("receiver.key");
 const CERTIFICATE_FILE = path("receiver.pem");
 
@@ -94,18 +100,10 @@ async function sendDuringOutage() {
 
 /** A retry by the schedule could come after the kernel's, and would then hide it. */
 async function retryUntilNothingIsPending() {
-  const retry = async ({ name }) => {
-    try {
-      await hooksctl("deliveries", "retry", "--subscription", name, "--yes");
-    } catch (error) {
-      // Nothing waits while an attempt is running, and an attempt can fail again.
-      assert([NOTHING_MATCHES, FAILED].includes(error.code), error.message);
-    }
-  };
   const open = "select count(*) from deliveries where state in ('pending', 'processing')";
 
   await until("all deliveries", async () => {
-    await Promise.all(SUBSCRIPTIONS.map(retry));
+    await Promise.all(SUBSCRIPTIONS.map(({ name }) => retryDeliveries(name)));
     return (await sql(open)) === "0";
   });
 }
