@@ -16,6 +16,7 @@ grant select
         hooks_relay.sequence_gaps, hooks_relay.sources, hooks_relay.managed_sources,
         hooks_relay.source_revision, hooks_relay.erasure_revision, hooks_relay.erased_events
     to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector;
+grant select on hooks_relay.kept_days to PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.service_instances
     to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector;
 grant insert (config_hash) on hooks_relay.config_files
@@ -108,7 +109,7 @@ grant select, update (dismissed_at)
     on hooks_relay.listed_missing_periods, hooks_relay.rejected_periods
     to PREFIX_inspector;
 grant select on hooks_relay.recent_unknown_sources to PREFIX_ingest, PREFIX_inspector;
-grant select on hooks_relay.last_maintenance to PREFIX_inspector;
+grant select on hooks_relay.last_maintenance, hooks_relay.retention_clock to PREFIX_inspector;
 grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant update (handshake_opened_at) on hooks_relay.sources to PREFIX_inspector;
 grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;

@@ -346,22 +346,29 @@ $$;
 
 -- How many events of a source are stored after a sequence, which may be older than the oldest
 -- stored event. Erased events don't count, because they are never sent.
+--
+-- It adds up the days from that sequence on. If the sequence lies within a day of which retention
+-- has kept only some events, all of those may be counted.
 create or replace function hooks_relay.count_after(source_name text, after bigint)
     returns bigint
     language sql stable as $$
-    select hooks_relay.count_events(
-        source_name,
-        backlog.begins,
-        (select last_sequence from hooks_relay.source_heads where source = source_name)
-    )
-        - (
+    select coalesce(sum(least(
+        hooks_relay.count_events(source_name, numbers.begins, numbers.ends) - (
             select count(*)
             from hooks_relay.erased_events
-            where source = source_name and sequence > backlog.begins
-        )
+            where source = source_name and sequence > numbers.begins and sequence <= numbers.ends
+        ),
+        (select events from hooks_relay.kept_days where source = source_name and day = numbers.day)
+    )), 0)::bigint
     from (
-        select greatest(after, min(first_sequence) - 1) as begins
+        select day, greatest(after, first_sequence - 1) as begins,
+            coalesce(
+                last_sequence,
+                (select last_sequence from hooks_relay.source_heads where source = source_name)
+            ) as ends
         from hooks_relay.event_days
-        where source = source_name
-    ) backlog
+        where source = source_name and first_sequence >= coalesce((
+            select max(first_sequence) from hooks_relay.event_days
+            where source = source_name and first_sequence <= after), 0)
+    ) numbers
 $$;

@@ -31,6 +31,8 @@ pub enum Step {
     SendToUnknownSource,
     /// Runs maintenance once.
     Maintain,
+    /// Runs the maintenance job with these arguments.
+    RunMaintenance(&'static str),
     /// Stores this many events of a customer.
     Store(usize, &'static str),
     /// Sends an event that gets a 503.
@@ -112,6 +114,11 @@ impl Step {
             Self::StripeSends(status, event_type) => set_up_stripe(relay, name, status, event_type),
             Self::SendToUnknownSource => assert_eq!(relay.post(name, &[], b"{}").await.status, 404),
             Self::Maintain => crate::support::run_maintenance::maintain(relay).await,
+            Self::RunMaintenance(args) => {
+                let args: Vec<&str> = args.split_whitespace().collect();
+                let output = crate::support::run_maintenance::run_job(relay, &args).await;
+                output.expect_success();
+            }
             Self::Store(count, customer) => {
                 let headers = [("Content-Type", "application/json")];
                 let body = json!({"customer": customer}).to_string();

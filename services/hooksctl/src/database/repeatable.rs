@@ -27,6 +27,7 @@ pub const DEFINITIONS: &[RepeatableFile] = files![
     "sources",
     "accounts",
     "push",
+    "retention",
     "claim",
     "ordering",
     "lag",

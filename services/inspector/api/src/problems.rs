@@ -222,6 +222,15 @@ text_enum! {
         ConfigurationsDiffer = "configurations_differ",
         /// Maintenance has missed several runs. Ends when one completes. Only for administrators.
         MaintenanceOverdue = "maintenance_overdue",
+        /// Expired events are kept, because subscriptions have not received them. Ends when
+        /// maintenance has deleted them. Only for administrators.
+        EventsKept = "events_kept",
+        /// The time by which maintenance deletes is behind the clock. Ends when it has caught up.
+        /// Only for administrators.
+        RetentionLagging = "retention_lagging",
+        /// A period such as `6m` can mean months or minutes, so nothing is deleted by it. Ends when
+        /// it is corrected. Only for administrators.
+        RetentionAmbiguous = "retention_ambiguous",
         /// The database was restored from a dump. Ends with `hooksctl admin after-restore`. Only
         /// for administrators.
         DatabaseRestored = "database_restored",

@@ -273,6 +273,28 @@ pub fn describe(kind: ProblemKind) -> KindDescription {
             advice: "Check that `hooks-push-worker --maintain` runs, and read its log.",
             end: "A run completes.",
         },
+        ProblemKind::EventsKept => KindDescription {
+            alerting: Alerting::Separately(USUAL_DELAY),
+            sentence: "Events are kept past their retention, because subscriptions have not \
+                       received them. The daily reminder repeats their number and size.",
+            advice: "Send or cancel them, or delete the subscription. On a full disk, run \
+                     `hooks-push-worker --release` with the subscription's name.",
+            end: "A run of maintenance has deleted them.",
+        },
+        ProblemKind::RetentionLagging => KindDescription {
+            alerting: SOON,
+            sentence: "The time by which maintenance deletes is behind the database's clock, \
+                       because maintenance has not run for days, or because that clock has leapt.",
+            advice: "Check the clock. If it is right, wait, or run `hooks-push-worker --catch-up`.",
+            end: "Maintenance has caught up, or has run with the corrected clock.",
+        },
+        ProblemKind::RetentionAmbiguous => KindDescription {
+            alerting: SOON,
+            sentence: "A period such as `6m` can mean months or minutes, so nothing is deleted by \
+                       it.",
+            advice: "Write it without doubt, such as `180d` or `360s`.",
+            end: "The services use the corrected setting.",
+        },
         ProblemKind::DatabaseRestored => KindDescription {
             alerting: SOON,
             sentence: "The database was restored from a dump.",

@@ -6,7 +6,8 @@
 use super::incidents::{Change, Incident, Update};
 use super::kinds::{Alerting, describe};
 use super::wording;
-use crate::ui::wording::{are, counted};
+use crate::problems::Assessment;
+use crate::ui::wording::{MAX_NAMED, are, counted, join_names};
 use hooks_core::event::ids;
 use hooks_inspector_api::problems::ProblemKind;
 use serde::Serialize;
@@ -14,9 +15,6 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use time::{Duration, OffsetDateTime};
 
-/// The maximum number of incidents that an alert's text names. If more incidents of one kind change
-/// in the same way, that is a *flood*, and they share one alert.
-const MAX_NAMED: usize = 10;
 /// The maximum number of incidents in the data of a flood's alert. With this many, a subscription's
 /// script can write a kilobyte for each and still stay within its limit of 1 MiB.
 const MAX_LISTED: usize = 1000;
@@ -197,20 +195,11 @@ fn flood_text(updates: &[Update<'_>], example: &str) -> String {
     )
 }
 
-/// Joins the first names, and counts the others.
-fn join_names(names: impl ExactSizeIterator<Item = String>) -> String {
-    let others = names.len().saturating_sub(MAX_NAMED);
-    let named = Vec::from_iter(names.take(MAX_NAMED)).join(", ");
-    if others == 0 {
-        return named;
-    }
-    format!("{named} and {others} more")
-}
-
 /// Builds the daily reminder of the open incidents. Returns None if no incident has been open for a
 /// day, or if the last reminder is less than a day old.
 pub fn reminder(
     incidents: &[Incident],
+    assessments: &[Assessment],
     reminded_at: Option<OffsetDateTime>,
     now: OffsetDateTime,
 ) -> Option<IncidentReport> {
@@ -239,12 +228,17 @@ pub fn reminder(
         let kind = incident.kind.as_str().replace('_', " ");
         format!("{} ({kind})", incident.name)
     });
-    let text = format!(
+    let mut text = format!(
         "{} {} still open: {}. Run `hooksctl status` to see what to do.",
         counted(count, "alert"),
         are(count),
         join_names(names)
     );
+    for assessment in assessments {
+        if let Some(reminder) = &assessment.alert.reminder {
+            text += &format!(" {reminder}");
+        }
+    }
 
     let event = AlertEvent {
         id: ids::event_id(now),

@@ -81,7 +81,7 @@ async fn evaluate(
     let updates = incidents::step(&survey.assessments, &incidents, now);
     let remaining_work = |incident: &Incident| remaining_work(state, &survey, incident);
     let mut reports = messages::reports(updates, &remaining_work, now);
-    reports.extend(messages::reminder(&incidents, permit.reminded_at, now));
+    reports.extend(messages::reminder(&incidents, &survey.assessments, permit.reminded_at, now));
 
     let public_url = state.config.public_url.as_deref();
     let events = store::record(db, permit, &reports, &counts, public_url).await?;

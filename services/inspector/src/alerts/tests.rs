@@ -157,10 +157,10 @@ fn reminder_is_daily_and_needs_an_open_incident() {
     chat.during(6, &warnings(ProblemKind::Retrying, 1));
     let tomorrow = chat.now() + Duration::DAY;
 
-    assert!(messages::reminder(&chat.incidents, None, chat.now()).is_none());
-    assert!(messages::reminder(&chat.incidents, None, tomorrow).is_some());
-    assert!(messages::reminder(&chat.incidents, Some(tomorrow), tomorrow).is_none());
-    assert!(messages::reminder(&[], None, tomorrow).is_none());
+    assert!(messages::reminder(&chat.incidents, &[], None, chat.now()).is_none());
+    assert!(messages::reminder(&chat.incidents, &[], None, tomorrow).is_some());
+    assert!(messages::reminder(&chat.incidents, &[], Some(tomorrow), tomorrow).is_none());
+    assert!(messages::reminder(&[], &[], None, tomorrow).is_none());
 }
 
 /// An error of this size about the first subscription.

@@ -188,6 +188,9 @@ fn repair_sentence(incident: &Incident) -> String {
             "All services use the same version of hooks.yaml again.".to_owned()
         }
         ProblemKind::MaintenanceOverdue => "Maintenance has completed again.".to_owned(),
+        ProblemKind::EventsKept => "No events are kept past their retention any more.".to_owned(),
+        ProblemKind::RetentionLagging => "Maintenance has caught up with the clock.".to_owned(),
+        ProblemKind::RetentionAmbiguous => "The ambiguous period was corrected.".to_owned(),
         ProblemKind::DatabaseRestored => "The restored database has been reviewed.".to_owned(),
         _ => format!("The problem of {} is over.", subject_text(incident)),
     }

@@ -41,6 +41,8 @@ pub struct Assessment {
 pub struct AlertFacts {
     /// See [`Draft::alert`].
     pub text: Option<String>,
+    /// What the daily reminder says about the problem, besides its kind and subject.
+    pub reminder: Option<String>,
     /// How many events or requests are affected. If a rule sets this, the problem alerts again when
     /// the number grows a lot.
     pub size: Option<i64>,
@@ -140,6 +142,12 @@ impl Draft {
     /// provider or a receiver.
     pub fn alert(mut self, text: impl Into<String>) -> Self {
         self.alert.text = Some(text.into());
+        self
+    }
+
+    /// Sets [`AlertFacts::reminder`], under the same rules as [`Self::alert`].
+    pub fn reminder(mut self, text: impl Into<String>) -> Self {
+        self.alert.reminder = Some(text.into());
         self
     }
 
@@ -278,6 +286,9 @@ fn usual_label(kind: ProblemKind) -> &'static str {
         ProblemKind::RequestsRejected => "Rejected requests",
         ProblemKind::UnknownSources => "Unknown sources",
         ProblemKind::MaintenanceOverdue => "Overdue",
+        ProblemKind::EventsKept => "Events kept",
+        ProblemKind::RetentionLagging => "Behind the clock",
+        ProblemKind::RetentionAmbiguous => "Ambiguous period",
         ProblemKind::ConfigurationsDiffer => "Configurations differ",
         ProblemKind::DatabaseRestored => "Restored",
         ProblemKind::WebhooksMissing => "Webhooks may be missing",

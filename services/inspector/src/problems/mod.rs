@@ -9,6 +9,7 @@ pub mod failures;
 pub mod missing;
 pub mod relay;
 pub mod resend;
+mod retention;
 pub mod source;
 pub mod store;
 mod subscription;
@@ -274,6 +275,8 @@ impl Examiner<'_> {
             problems.push(relay::restored());
         }
         problems.extend(relay::overdue(&store::maintenance(self.db).await?));
+        let retention_facts = store::retention::read(self.db).await?;
+        problems.extend(retention::examine(&retention_facts, self.state.dev.is_some()));
         problems.extend(relay::unknown_sources(
             &store::unknown_sources(self.db).await?,
         ));

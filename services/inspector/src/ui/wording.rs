@@ -9,6 +9,20 @@ use serde_json::Value;
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
 
+/// How many subjects a problem or an alert names. If more incidents of one kind change in the same
+/// way, that is a *flood*, and they share one alert.
+pub const MAX_NAMED: usize = 10;
+
+/// Joins the first names, and counts the others.
+pub fn join_names(names: impl ExactSizeIterator<Item = String>) -> String {
+    let others = names.len().saturating_sub(MAX_NAMED);
+    let named = Vec::from_iter(names.take(MAX_NAMED)).join(", ");
+    if others == 0 {
+        return named;
+    }
+    format!("{named} and {others} more")
+}
+
 /// A JSON value as text. A string has no quotes.
 pub fn json_text(value: &Value) -> String {
     match value {

@@ -25,7 +25,7 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// Where, how and how often maintenance runs. A reload replaces it.
 #[derive(Debug)]
 pub struct MaintenanceSchedule {
-    target: DatabaseTarget,
+    pub(super) target: DatabaseTarget,
     /// Whether `target` is `HOOKS_MAINTENANCE_DATABASE_URL`, so that its role is meant to own the
     /// tables.
     has_own_url: bool,

@@ -1,10 +1,10 @@
-//! Finds the events that subscriptions have yet to receive, and gives them up once they are older
-//! than `push.backlog_limit`.
+//! Gives up the events that subscriptions still need, once they are older than `push.backlog_limit`.
 
 use super::error::Error;
-use super::partition::Partition;
+use super::expiry::{Expiry, SourceDay};
+use super::progress::MaintenanceRun;
 use super::settings::MaintenanceSettings;
-use super::statements;
+use super::{kept, statements};
 use hooks_core::db::{Connection, FromRow, describe, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
@@ -16,10 +16,12 @@ use time::OffsetDateTime;
 #[derive(FromRow)]
 struct BacklogLoss {
     subscription_id: SubscriptionId,
-    /// How many open deliveries have failed.
+    /// How many open or given-up deliveries have expired.
     deliveries: i64,
-    /// How many events without a delivery the cursor has skipped.
+    /// How many events without a delivery have expired.
     events: i64,
+    /// Whether the cursor has skipped some of those events.
+    has_skipped: bool,
 }
 
 impl BacklogLoss {
@@ -28,44 +30,36 @@ impl BacklogLoss {
     }
 }
 
-/// Whether a subscription has yet to receive any of this source's events in this partition.
-pub async fn is_needed(
-    connection: &Connection,
-    source: &str,
-    partition: &Partition,
-) -> Result<bool, Error> {
-    let row = connection
-        .row(query!(statements::NEEDED_BY_PUSH {
-            source,
-            day_start: partition.start(),
-            day_end: partition.end()
-        }))
-        .await?;
-    Ok(row.is_some_and(|row| row.get("needed")))
-}
+/// Gives up the events of a day that have reached the backlog limit, and reports on `hooks.system`
+/// each subscription that has lost events.
+pub async fn apply_limit(
+    run: &mut MaintenanceRun<'_>,
+    expiry: Expiry<'_>,
+    day: &SourceDay,
+) -> Result<(), Error> {
+    let connection = run.connection;
+    let source = &day.source;
+    let Some(period) = day.before(connection, expiry.backlog_cutoff(source)).await? else {
+        return Ok(());
+    };
+    if !kept::is_any_needed(run, std::slice::from_ref(&period)).await? {
+        return Ok(());
+    }
 
-/// Gives up the undelivered events that a source received in `[from, before)`, and reports on
-/// `hooks.system` each subscription that has lost events. Returns the sum of all subscriptions'
-/// losses.
-pub async fn expire(
-    connection: &Connection,
-    settings: &MaintenanceSettings,
-    source: &str,
-    from: OffsetDateTime,
-    before: OffsetDateTime,
-) -> Result<u64, Error> {
     let losses = under_cursor_locks(connection, source, async {
         let query = query!(statements::EXPIRE_BACKLOG {
             source,
-            received_from: from,
-            received_before: before
+            received_from: period.from,
+            received_before: period.before,
+            first_sequence: period.first_sequence,
+            last_sequence: period.last_sequence
         });
         let mut losses: Vec<BacklogLoss> = connection.list(query).await?;
         losses.retain(|loss| loss.total() > 0);
 
         let with_skipped_events: Vec<&SubscriptionId> = losses
             .iter()
-            .filter(|loss| loss.events > 0)
+            .filter(|loss| loss.has_skipped)
             .map(|loss| &loss.subscription_id)
             .collect();
         connection
@@ -81,12 +75,11 @@ pub async fn expire(
     })
     .await?;
 
-    let mut total = 0;
     for loss in &losses {
-        total += loss.total() as u64;
-        announce(connection, settings, source, loss).await;
+        run.report.expired_backlog += loss.total() as u64;
+        announce(connection, run.settings, source, loss).await;
     }
-    Ok(total)
+    Ok(())
 }
 
 /// Records a loss for its alert, in the transaction that causes the loss. If [`announce`] then

@@ -1,9 +1,12 @@
 //! Reclaims the disk space of a past day's partition, once most of its events are deleted (ADR 44).
 //!
-//! A single source with a long retention keeps a whole partition from being dropped, and new events
-//! never reuse the free space in it. `vacuum full` frees that space by copying the remaining
-//! events. It blocks all queries on the partition, so it runs only on days that ingest and
-//! push-workers are not reading, and with a short time limit.
+//! A single kept event, or a source with a long retention, keeps a whole partition from being
+//! dropped, and new events never reuse the free space in it. `cluster` frees that space by copying
+//! the remaining events. It blocks all queries on the partition, so it runs only on days that ingest
+//! and push-workers are not reading, and with a short time limit.
+//!
+//! Unlike `vacuum full`, `cluster` can find the remaining events through the primary key. So its
+//! time depends on how much remains, and not on how large the day was.
 
 use super::error::Error;
 use super::progress::MaintenanceRun;
@@ -18,7 +21,7 @@ use tokio_postgres::error::SqlState;
 const MIB: i64 = 1024 * 1024;
 /// The minimum amount of unused space for which it is worth locking a partition.
 const MIN_UNUSED_BYTES: i64 = MIB;
-/// The maximum size that `vacuum full` may copy, which is about what a slow disk manages within the
+/// The maximum size that compaction may copy, which is about what a slow disk manages within the
 /// time limit. The copy also goes to the WAL, and so to every standby.
 const MAX_COPY_BYTES: i64 = 64 * MIB;
 /// How long to wait for an older transaction to end. The services' own transactions end within this
@@ -65,10 +68,11 @@ pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
     for partition in partitions {
         run.check_time()?;
         let day = Day(partition.day);
-        let outcome = compact_partition(run, &partition).await;
-        if let Err(Error::Database(error)) = &outcome
-            && error.code() == Some(&SqlState::DISK_FULL)
-        {
+        let mut outcome = compact_partition(run, &partition).await;
+        if is_disk_full(&outcome) {
+            outcome = truncate_and_compact(run, &partition).await;
+        }
+        if is_disk_full(&outcome) {
             days_without_space += 1;
             continue;
         }
@@ -87,8 +91,8 @@ pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
     if days_without_space > 0 {
         run.warn(format!(
             "the disk is too full to give back the space of deleted events (days: \
-             {days_without_space}). Add {} MiB, or shorten the retention of all sources, so that \
-             whole days expire",
+             {days_without_space}). Add {} MiB, or let whole days expire: shorten the retention of \
+             all sources, and release the events that subscriptions keep",
             2 * MAX_COPY_BYTES / MIB
         ));
     }
@@ -103,6 +107,21 @@ pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
         ));
     }
     Ok(())
+}
+
+fn is_disk_full(outcome: &Result<CompactionOutcome, Error>) -> bool {
+    matches!(outcome, Err(Error::Database(error)) if error.code() == Some(&SqlState::DISK_FULL))
+}
+
+/// Makes room for the copy on a full disk, and tries again. A plain `vacuum` needs no room to give
+/// back the empty pages behind a table's last row.
+async fn truncate_and_compact(
+    run: &MaintenanceRun<'_>,
+    partition: &PastPartition,
+) -> Result<CompactionOutcome, Error> {
+    let statement = format!("vacuum hooks_relay.{}", Day(partition.day).partition());
+    run.connection.batch_execute(&statement).await?;
+    compact_partition(run, partition).await
 }
 
 /// Compacts a partition if at least half of it is unused, and if that disturbs nobody.
@@ -131,11 +150,11 @@ async fn compact_partition(
     if live_bytes > MAX_COPY_BYTES || partition.timed_out_recently {
         return Ok(CompactionOutcome::TooLarge { unused_bytes });
     }
-    if is_being_delivered(connection, day).await? {
+    if is_being_delivered(run, day).await? {
         return Ok(CompactionOutcome::Postponed);
     }
 
-    match vacuum_full(run, day).await {
+    match rewrite(run, day).await {
         Ok(()) => Ok(CompactionOutcome::Compacted),
         Err(Error::Database(error)) if failure_kind(&error) == FailureKind::Contended => {
             Ok(CompactionOutcome::Postponed)
@@ -165,7 +184,7 @@ async fn measure(connection: &Connection, day: Day) -> Result<i64, Error> {
     Ok(row.get("live_bytes"))
 }
 
-/// Whether a long transaction still sees the deleted events. `vacuum full` would copy them too, and
+/// Whether a long transaction still sees the deleted events. Compaction would copy them too, and
 /// free nothing.
 async fn are_deleted_events_visible(connection: &Connection, day: Day) -> Result<bool, Error> {
     if !has_older_snapshot(connection, day).await? {
@@ -182,19 +201,30 @@ async fn has_older_snapshot(connection: &Connection, day: Day) -> Result<bool, E
     Ok(row.is_some_and(|row| row.get("found")))
 }
 
-async fn is_being_delivered(connection: &Connection, day: Day) -> Result<bool, Error> {
-    let row = connection
+async fn is_being_delivered(run: &MaintenanceRun<'_>, day: Day) -> Result<bool, Error> {
+    let row = run
+        .connection
         .row(query!(statements::IS_BEING_DELIVERED {
             day: day.0,
             day_start: day.start(),
-            day_end: day.end()
+            day_end: day.end(),
+            released: run.settings.released
         }))
         .await?;
     Ok(row.is_some_and(|row| row.get("found")))
 }
 
-async fn vacuum_full(run: &MaintenanceRun<'_>, day: Day) -> Result<(), Error> {
+/// Copies the remaining events of a day into new files.
+async fn rewrite(run: &MaintenanceRun<'_>, day: Day) -> Result<(), Error> {
     let connection = run.connection;
+    let table = format!("hooks_relay.{}", day.partition());
+
+    // Remove the deleted events from the indexes first, which blocks nobody.
+    let vacuum = format!("vacuum (index_cleanup on, process_toast off, truncate off) {table}");
+    connection.batch_execute(&vacuum).await?;
+    let primary_key: String = connection
+        .value(query!(statements::PRIMARY_KEY { table }))
+        .await?;
 
     // Don't wait for a synchronous standby at commit. The statement timeout doesn't cover that
     // wait, and the partition would stay locked during it.
@@ -204,13 +234,13 @@ async fn vacuum_full(run: &MaintenanceRun<'_>, day: Day) -> Result<(), Error> {
     run.limit_statements(run.settings.vacuum_limit).await?;
 
     let began = Instant::now();
-    let statement = format!("vacuum full hooks_relay.{}", day.partition());
+    let statement = format!("cluster {table} using {primary_key}");
     let result = connection.batch_execute(&statement).await;
 
     run.limit_statements(run.settings.statement_limit()).await?;
     set_commit_level(connection, commit_level).await?;
 
-    // Pause for as long as the vacuum took. That lets standbys catch up, and keeps a query that
+    // Pause for as long as the copy took. That lets standbys catch up, and keeps a query that
     // spans many days from being blocked at one partition after another.
     tokio::time::sleep(began.elapsed()).await;
     Ok(result?)

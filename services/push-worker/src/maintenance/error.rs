@@ -25,6 +25,8 @@ pub enum Error {
          deleted until the wrong one is corrected"
     )]
     Clock { minutes: i64 },
+    #[error("there is no subscription named {0:?}")]
+    UnknownSubscription(String),
     #[error("a step has reached its time limit; the next run continues it")]
     OutOfTime,
     #[error("cannot connect to the database: {0}")]

@@ -2,46 +2,30 @@
 //! events.
 
 use super::error::Error;
+use super::expiry::{Period, SourceDay};
 use super::progress::MaintenanceRun;
 use super::statements;
-use hooks_core::db::FromRow;
 use hooks_core::query;
 use hooks_core::timing::day::Day;
-use std::time::Duration;
-use time::Date;
+use time::OffsetDateTime;
 
 /// How many rows one statement deletes. It must match the `limit` in the SQL.
 const BATCH_ROWS: u64 = 5_000;
 
-/// A row of `event_days`: the range of sequences that one source has used on one day.
-#[derive(Debug, FromRow)]
-pub struct SourceDay {
-    pub source: String,
-    pub day: Date,
-    pub first_sequence: i64,
-    /// The day's last sequence. None for the source's newest day, whose row stays even after its
-    /// events are deleted.
-    pub last_sequence: Option<i64>,
-}
-
-impl SourceDay {
-    /// Whether the source has a later day, so that this one gets no more events.
-    pub fn is_closed(&self) -> bool {
-        self.last_sequence.is_some()
-    }
-}
-
-/// Deletes the finished deliveries that are older than `retention`. Then removes the rows of
-/// deleted subscriptions that have no deliveries left.
+/// Deletes the deliveries that finished before `cutoff`, unless they keep their event. Then removes
+/// the rows of deleted subscriptions that have no deliveries left.
 pub async fn purge_old_deliveries(
     run: &mut MaintenanceRun<'_>,
-    retention: Duration,
+    cutoff: Option<OffsetDateTime>,
 ) -> Result<(), Error> {
-    let retention_seconds = retention.as_secs_f64();
+    let Some(cutoff) = cutoff else {
+        return Ok(());
+    };
+
     loop {
         let deleted_rows = run
             .connection
-            .run(query!(statements::PURGE_HISTORY { retention_seconds }))
+            .run(query!(statements::PURGE_HISTORY { cutoff }))
             .await?;
         run.report.deliveries += deleted_rows;
         if deleted_rows < BATCH_ROWS {
@@ -51,9 +35,7 @@ pub async fn purge_old_deliveries(
     }
 
     run.connection
-        .run(query!(statements::PURGE_SUBSCRIPTIONS {
-            retention_seconds
-        }))
+        .run(query!(statements::PURGE_SUBSCRIPTIONS { cutoff }))
         .await?;
     Ok(())
 }
@@ -100,6 +82,23 @@ pub async fn purge_rows_of_deleted_events(
         day_end
     });
     connection.run(query).await?;
+    Ok(())
+}
+
+/// Deletes the rows of the search index whose events in this period are all gone.
+pub async fn purge_search_of_deleted_events(
+    run: &MaintenanceRun<'_>,
+    period: &Period,
+) -> Result<(), Error> {
+    let day = Day(period.day.day);
+    let query = query!(statements::PURGE_SEARCH_OF_DELETED {
+        source: period.source,
+        last_sequence: period.last_sequence,
+        day: day.0,
+        day_start: day.start(),
+        day_end: day.end()
+    });
+    run.connection.run(query).await?;
     Ok(())
 }
 

@@ -3,19 +3,22 @@
 //! that can delete everything. A push-worker that has this role also runs maintenance in the
 //! background (`background.rs`). An advisory lock allows only one run at a time.
 //!
-//! Retention keeps events that a subscription's cursor or an open delivery still needs, but only up
-//! to `push.backlog_limit`. After that, the deliveries fail as expired, the cursor moves past the
-//! events, and an event on `hooks.system` reports the loss.
+//! Retention deletes no event that a subscription has yet to receive or has given up (`kept.rs`),
+//! unless somebody has set `push.backlog_limit` (`backlog.rs`) or releases it (`manual.rs`).
 //!
-//! Expiry is judged by the database's clock, and nothing is deleted if this process's clock
-//! disagrees with it. Maintenance never changes `source_heads`, so a source's sequences continue
-//! even after all its events were deleted.
+//! Expiry is judged by a time that follows the database's clock, but not its leaps (`clock.rs`).
+//! Maintenance never changes `source_heads`, so a source's sequences continue even after all its
+//! events were deleted.
 
 mod background;
 mod backlog;
+mod clock;
 mod compaction;
 mod error;
+mod expiry;
 mod history;
+mod kept;
+mod manual;
 mod partition;
 mod progress;
 mod report;

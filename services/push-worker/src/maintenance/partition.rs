@@ -9,6 +9,7 @@ use super::error::Error;
 use super::report::MaintenanceReport;
 use super::statements;
 use hooks_core::db::{Connection, FailureKind, FromRow, failure_kind};
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
 use hooks_core::timing::day::Day;
 use std::time::Duration;
@@ -129,7 +130,7 @@ async fn is_pending(
 #[derive(Debug, PartialEq, Eq)]
 pub enum DropOutcome {
     Dropped,
-    /// A replay needs one of its events, so the partition stays part of the event log.
+    /// A subscription needs one of its events, so the partition stays part of the event log.
     NeededAgain,
     /// Another session held the lock each time that maintenance tried.
     Locked,
@@ -140,9 +141,10 @@ pub enum DropOutcome {
 pub async fn drop_detached(
     connection: &Connection,
     partition: Partition,
+    released: &[SubscriptionId],
 ) -> Result<DropOutcome, Error> {
     let step = with_lock_retries(|_| async move {
-        let result = try_drop(connection, &partition).await;
+        let result = try_drop(connection, &partition, released).await;
         if result.is_err() {
             let _ = connection.batch_execute("rollback").await;
         }
@@ -156,20 +158,24 @@ pub async fn drop_detached(
     }
 }
 
-/// Locks a detached partition, and drops it unless one of its events has an open delivery.
+/// Locks a detached partition, and drops it unless one of its events is needed by a subscription
+/// that is not `released`.
 async fn try_drop(
     connection: &Connection,
     partition: &Partition,
+    released: &[SubscriptionId],
 ) -> Result<DropOutcome, tokio_postgres::Error> {
     let name = partition.name();
     let lock = format!("begin; lock table hooks_relay.{name} in access exclusive mode");
     connection.batch_execute(&lock).await?;
 
-    let day_start = partition.start();
-    let day_end = partition.end();
-    let query = query!(statements::OPEN_DELIVERIES { day_start, day_end });
-    let row = connection.row(query).await?;
-    if row.is_some_and(|row| row.get("open")) {
+    let query = query!(statements::DAY_IS_NEEDED {
+        day: partition.day,
+        day_start: partition.start(),
+        day_end: partition.end(),
+        released
+    });
+    if connection.value(query).await? {
         connection.batch_execute("commit").await?;
         return Ok(DropOutcome::NeededAgain);
     }

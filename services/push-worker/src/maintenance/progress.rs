@@ -32,9 +32,9 @@ impl<'a> MaintenanceRun<'a> {
         }
     }
 
-    /// Begins a step that deletes data, and returns the database's time. Fails if the two clocks
-    /// disagree, because a database clock that is far ahead would make everything look expired.
-    pub async fn begin_step(&mut self) -> Result<OffsetDateTime, Error> {
+    /// Begins a step that deletes data. Fails if the clocks of this process and of the database
+    /// disagree, because the wrong one may be the database's.
+    pub async fn begin_step(&mut self) -> Result<(), Error> {
         self.step_began = Instant::now();
 
         let now: OffsetDateTime = self.connection.query_one("select now()", &[]).await?.get(0);
@@ -44,7 +44,7 @@ impl<'a> MaintenanceRun<'a> {
                 minutes: difference.whole_minutes(),
             });
         }
-        Ok(now)
+        Ok(())
     }
 
     /// Sets how long each of the following statements may take.

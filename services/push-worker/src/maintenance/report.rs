@@ -1,5 +1,7 @@
 //! What a maintenance run did, as numbers and as one line of text.
 
+use hooks_core::event::delivery::SubscriptionId;
+use std::collections::BTreeSet;
 use std::fmt;
 use time::Date;
 
@@ -20,6 +22,8 @@ pub struct MaintenanceReport {
 
     /// Events that were deleted as rows, and not by dropping their partition.
     pub events: u64,
+    /// The expired events that were not deleted.
+    pub kept: KeptEvents,
     /// Deliveries and events that reached the backlog limit before they were delivered.
     pub expired_backlog: u64,
     /// Finished deliveries that were deleted.
@@ -48,6 +52,14 @@ pub struct MaintenanceReport {
     pub warnings: Vec<String>,
 }
 
+/// Expired events that subscriptions still need.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct KeptEvents {
+    pub events: i64,
+    pub bytes: i64,
+    pub subscriptions: BTreeSet<SubscriptionId>,
+}
+
 impl MaintenanceReport {
     /// Whether the run had nothing to do.
     pub fn is_empty(&self) -> bool {
@@ -73,6 +85,10 @@ impl fmt::Display for MaintenanceReport {
                 "partitions to compact once deliveries and older transactions have ended",
             ),
             (self.events, "events deleted"),
+            (
+                self.kept.events.unsigned_abs(),
+                "expired events kept for subscriptions",
+            ),
             (self.expired_backlog, "undelivered events expired"),
             (self.deliveries, "finished deliveries deleted"),
             (self.audit, "audit rows deleted"),

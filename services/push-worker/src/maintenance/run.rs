@@ -1,6 +1,8 @@
 //! One run of maintenance: its connection, its lock, and the order of its steps.
 
+use super::clock::RetentionClock;
 use super::error::Error;
+use super::expiry::{Expiry, exact_cutoff};
 use super::progress::MaintenanceRun;
 use super::report::MaintenanceReport;
 use super::settings::MaintenanceSettings;
@@ -10,6 +12,7 @@ use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, Query, check
 use hooks_core::query;
 use hooks_push_api::retention::Retentions;
 use std::time::Duration;
+use time::OffsetDateTime;
 
 /// The key of the advisory lock: `hooks_mt` in ASCII. No other lock may use it.
 const ADVISORY_LOCK_KEY: i64 = 0x686f_6f6b_735f_6d74;
@@ -113,18 +116,32 @@ async fn run_locked(
     let result = partition::create_ahead(connection, &mut run.report).await;
     run.tolerate("partitions", result)?;
 
-    let retentions = read_retentions(&mut run).await?;
+    let retentions = read_retentions(connection, settings).await?;
+    if let Some(conflicts) = retentions.describe_conflicts("the hooks.yaml of maintenance") {
+        run.report.has_conflicts = true;
+        run.warn(conflicts);
+    }
 
-    let now = run.begin_step().await?;
-    let result = retention::apply(&mut run, &retentions, now).await;
+    run.begin_step().await?;
+    let clock = RetentionClock::read(connection).await?;
+    let now = clock.advanced();
+    let result = clock.set(connection, now).await;
+    run.tolerate("clock", result)?;
+
+    let expiry = Expiry {
+        retentions: &retentions,
+        now,
+    };
+    let result = retention::apply(&mut run, expiry).await;
     run.tolerate("retention", result)?;
 
     run.begin_step().await?;
-    let result = history::purge_old_deliveries(&mut run, retentions.history).await;
+    let cutoff = exact_cutoff(retentions.history, now);
+    let result = history::purge_old_deliveries(&mut run, cutoff).await;
     run.tolerate("history", result)?;
 
     run.begin_step().await?;
-    purge_tables(&mut run, retentions.audit).await?;
+    purge_tables(&mut run, retentions.audit, now).await?;
 
     run.begin_step().await?;
     let result = compaction::compact(&mut run).await;
@@ -136,47 +153,48 @@ async fn run_locked(
         connection
             .run(query!(statements::RECORD_COMPLETE_RUN {
                 late_after_seconds: late_after.as_secs_f64(),
-                warnings: report.warnings
+                warnings: report.warnings,
+                kept_events: report.kept.events,
+                kept_bytes: report.kept.bytes,
+                kept_for: Vec::from_iter(&report.kept.subscriptions)
             }))
             .await?;
     }
     Ok(report)
 }
 
-/// Reads the retentions that apply, and warns if this process's hooks.yaml disagrees with the
-/// values that the services have recorded.
-async fn read_retentions(run: &mut MaintenanceRun<'_>) -> Result<Retentions, Error> {
-    let config = &run.settings.config;
-    let retentions = Retentions::read(
-        run.connection,
+/// Reads the retentions that apply.
+pub async fn read_retentions(
+    connection: &Connection,
+    settings: &MaintenanceSettings,
+) -> Result<Retentions, Error> {
+    let config = &settings.config;
+    Retentions::read(
+        connection,
         config,
         &config.push,
         config.audit_retention,
-        run.settings.on_conflict,
+        settings.on_conflict,
     )
     .await
-    .map_err(Error::Sources)?;
-
-    if let Some(conflicts) = retentions.describe_conflicts("the hooks.yaml of maintenance") {
-        run.report.has_conflicts = true;
-        run.warn(conflicts);
-    }
-    Ok(retentions)
+    .map_err(Error::Sources)
 }
 
-/// Deletes old rows from the small tables.
+/// Deletes old rows from the small tables. `now` is the own time of maintenance. Rows that only
+/// describe the present, such as those of processes, go by the database's clock.
 async fn purge_tables(
     run: &mut MaintenanceRun<'_>,
     audit_retention: Retention,
+    now: OffsetDateTime,
 ) -> Result<(), Error> {
-    run.report.tokens = purge(run, query!(statements::PURGE_TOKENS)).await?;
+    run.report.tokens = purge(run, query!(statements::PURGE_TOKENS { now })).await?;
     run.report.replay_requests = purge(run, query!(statements::PURGE_REPLAYS)).await?;
     run.report.forward_results = purge(run, query!(statements::PURGE_FORWARD_RESULTS)).await?;
     run.report.stale_instances = purge(run, query!(statements::PURGE_INSTANCES)).await?
         + purge(run, query!(statements::PURGE_LISTENERS)).await?;
     run.report.handshakes = purge(run, query!(statements::PURGE_HANDSHAKES)).await?;
 
-    let accounts = run.connection.row(query!(statements::PURGE_ACCOUNTS)).await;
+    let accounts = run.connection.row(query!(statements::PURGE_ACCOUNTS { now })).await;
     if let Some(row) = run.tolerate("accounts", accounts)? {
         run.report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
     }
@@ -185,15 +203,10 @@ async fn purge_tables(
     purge(run, query!(statements::PURGE_NOTICES)).await?;
     purge(run, query!(statements::PURGE_TESTS)).await?;
     purge(run, query!(statements::PURGE_INCIDENTS)).await?;
+    purge(run, query!(statements::PURGE_UNREADABLE)).await?;
 
-    if let Retention::For(period) = audit_retention {
-        let deleted = run
-            .connection
-            .run(query!(statements::PURGE_AUDIT {
-                retention_seconds: period.as_secs_f64()
-            }))
-            .await;
-        run.report.audit = run.tolerate("audit", deleted)?;
+    if let Some(cutoff) = exact_cutoff(audit_retention, now) {
+        run.report.audit = purge(run, query!(statements::PURGE_AUDIT { cutoff })).await?;
     }
     Ok(())
 }

@@ -2,12 +2,15 @@
 //! opens no port, sends no request and needs no encryption key.
 
 use super::background::{MaintenanceSchedule, RETRY_INTERVAL, log_report};
-use super::run::RunResult;
+use super::manual::{CatchUp, Release};
+use super::run::{RunResult, open};
 use hooks_core::config::{self, Service};
-use hooks_core::service::{OneOffTask, StartError, TaskResult, cancel_on_signals};
+use hooks_core::service::{OneOffTask, StartError, TaskArgs, TaskResult, cancel_on_signals};
 use hooks_push_api::retention::OnConflict;
+use std::io::{IsTerminal, stdin};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use time::OffsetDateTime;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The command-line flags that run maintenance instead of the worker.
@@ -15,18 +18,35 @@ pub const JOBS: &[OneOffTask] = &[
     OneOffTask {
         flag: "maintain",
         help: "Only run maintenance, every push.maintenance_every, and deliver nothing",
-        run: |file| Box::pin(maintain(file)),
+        value_name: None,
+        run: |args| Box::pin(maintain(args.config)),
     },
     OneOffTask {
         flag: "maintain-once",
         help: "Delete expired data and create the partitions of the next days, then exit",
-        run: |file| Box::pin(maintain_once(file, OnConflict::KeepLonger)),
+        value_name: None,
+        run: |args| Box::pin(maintain_once(args.config, OnConflict::KeepLonger)),
     },
     OneOffTask {
         flag: "force-retention",
         help: "Like --maintain-once, but apply the file's retention even where the services have \
                a longer one",
-        run: |file| Box::pin(maintain_once(file, OnConflict::TrustFile)),
+        value_name: None,
+        run: |args| Box::pin(maintain_once(args.config, OnConflict::TrustFile)),
+    },
+    OneOffTask {
+        flag: "release",
+        help: "Cancel and delete the expired events that these subscriptions keep, even on a full \
+               disk; shows how many, and asks",
+        value_name: Some("SUBSCRIPTION"),
+        run: |args| Box::pin(release(args)),
+    },
+    OneOffTask {
+        flag: "catch-up",
+        help: "Delete all that has expired by the database's clock; shows the date and how many \
+               events, and asks",
+        value_name: None,
+        run: |args| Box::pin(catch_up(args)),
     },
 ];
 
@@ -77,7 +97,69 @@ async fn maintain_once(file: PathBuf, on_conflict: OnConflict) -> TaskResult {
     let mut schedule = read_schedule(&file)?;
     schedule.settings.on_conflict = on_conflict;
 
-    match schedule.run().await? {
+    summary(schedule.run().await?)
+}
+
+async fn release(args: TaskArgs) -> TaskResult {
+    let schedule = read_schedule(&args.config)?;
+    let connection = open(&schedule.target).await?;
+    let plan = Release::plan(&connection, &schedule.settings, &args.values).await?;
+
+    for subscription in &plan.subscriptions {
+        eprintln!(
+            "Events that {} keeps past their retention: {}",
+            subscription.name, subscription.events
+        );
+    }
+    if plan.subscriptions.iter().all(|released| released.events == 0) {
+        return Ok(Some("nothing to release".to_owned()));
+    }
+    confirm(&args, "They will never be delivered. Delete them for good?")?;
+
+    summary(plan.apply(&connection, &schedule.settings).await?)
+}
+
+async fn catch_up(args: TaskArgs) -> TaskResult {
+    let schedule = read_schedule(&args.config)?;
+    let connection = open(&schedule.target).await?;
+    let plan = CatchUp::plan(&connection, &schedule.settings).await?;
+
+    eprintln!(
+        "Maintenance deletes as if it were {}, but the database's clock says {}.\n\
+         Events that catching up deletes: {}",
+        minute_text(plan.own_time()),
+        minute_text(plan.now()),
+        plan.events
+    );
+    confirm(&args, &format!("Is it really {} in UTC?", plan.now().date()))?;
+
+    summary(plan.apply(&connection, &schedule.settings).await?)
+}
+
+fn minute_text(time: OffsetDateTime) -> String {
+    format!("{} {:02}:{:02} UTC", time.date(), time.hour(), time.minute())
+}
+
+/// Continues with `--yes`, or if the operator agrees on the terminal.
+fn confirm(args: &TaskArgs, question: &str) -> Result<(), Box<dyn std::error::Error>> {
+    if args.yes {
+        return Ok(());
+    }
+    if !stdin().is_terminal() {
+        return Err("nothing was done: add --yes to confirm".into());
+    }
+
+    eprint!("{question} [y/N] ");
+    let mut answer = String::new();
+    stdin().read_line(&mut answer)?;
+    if !matches!(answer.trim(), "y" | "Y" | "yes") {
+        return Err("nothing was done".into());
+    }
+    Ok(())
+}
+
+fn summary(result: RunResult) -> TaskResult {
+    match result {
         RunResult::Done(report) => Ok(Some(report.to_string())),
         RunResult::Busy => {
             Err("another process is running maintenance now; try again in a minute".into())

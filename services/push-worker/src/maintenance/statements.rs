@@ -8,11 +8,17 @@ hooks_core::statements! {
     /// Records that a run has done all its work, and the time after which the next run counts as
     /// late.
     pub RECORD_COMPLETE_RUN =
-        "insert into hooks_relay.last_maintenance (completed_at, late_at, warnings)
-         values (now(), now() + $late_after_seconds::float8 * interval '1 second', $warnings)
+        "insert into hooks_relay.last_maintenance
+             (completed_at, late_at, warnings, kept_events, kept_bytes, kept_for)
+         values (now(), now() + $late_after_seconds::float8 * interval '1 second', $warnings,
+             $kept_events, $kept_bytes, $kept_for)
          on conflict (singleton) do update
          set completed_at = excluded.completed_at, late_at = excluded.late_at,
-             warnings = excluded.warnings";
+             warnings = excluded.warnings, kept_events = excluded.kept_events,
+             kept_bytes = excluded.kept_bytes, kept_for = excluded.kept_for";
+
+    pub READ_CLOCK = "select own_time, set_at, now() from hooks_relay.retention_clock";
+    pub SET_CLOCK = "update hooks_relay.retention_clock set own_time = $own_time, set_at = $now";
 
     pub PAST_PARTITIONS = include_str!("store/past_partitions.sql");
     pub MEASURE_USAGE = include_str!("store/measure_usage.sql");
@@ -21,6 +27,10 @@ hooks_core::statements! {
     pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $day";
     pub RECORD_VACUUM_TIMEOUT =
         "update hooks_relay.partition_usage set timed_out_at = now() where day = $day";
+    /// The name of a partition's primary key, quoted for a statement.
+    pub PRIMARY_KEY =
+        "select quote_ident(conname) from pg_constraint
+         where conrelid = $table::text::regclass and contype = 'p'";
     pub IS_BEING_DELIVERED = include_str!("store/is_being_delivered.sql");
     pub HAS_OLDER_SNAPSHOT = include_str!("store/has_older_snapshot.sql");
 
@@ -36,16 +46,7 @@ hooks_core::statements! {
     pub EXPIRED_DAYS = include_str!("store/expired_days.sql");
     pub SOURCES_OF_DAY = include_str!("store/sources_of_day.sql");
     pub NEEDED_BY_PUSH = include_str!("store/needed_by_push.sql");
-    /// Checks whether an event of a day has an open delivery. This runs under the lock of a
-    /// detached partition, because an operator may have replayed an event in the meantime.
-    pub OPEN_DELIVERIES =
-        "select exists (
-             select from hooks_relay.deliveries
-             where state = 'pending' and received_at >= $day_start and received_at < $day_end
-         ) or exists (
-             select from hooks_relay.deliveries
-             where state = 'processing' and received_at >= $day_start and received_at < $day_end
-         ) as open";
+    pub DAY_IS_NEEDED = include_str!("store/day_is_needed.sql");
     pub LOCK_SOURCE_CURSORS = include_str!("store/lock_source_cursors.sql");
     pub EXPIRE_BACKLOG = include_str!("store/expire_backlog.sql");
     /// Counts the events that a subscription has lost, for their alert.
@@ -58,6 +59,27 @@ hooks_core::statements! {
          ) as number";
     pub FIND_EXPIRED = include_str!("store/find_expired.sql");
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");
+    pub COUNT_DELETABLE = include_str!("store/count_deletable.sql");
+    pub MEASURE_KEPT = include_str!("store/measure_kept.sql");
+    pub RECORD_KEPT =
+        "insert into hooks_relay.kept_days (source, day, events, bytes)
+         values ($source, $day, $events, $bytes)";
+    /// Discards what was measured of a source's day. Like `FORGET_USAGE`, it works on a full disk.
+    pub FORGET_KEPT = "delete from hooks_relay.kept_days where source = $source and day = $day";
+
+    /// Finds a subscription by its id or its name.
+    pub FIND_SUBSCRIPTION =
+        "select id from hooks_relay.subscriptions
+         where (id = $name or name = $name) and deleted_at is null
+         order by id <> $name
+         limit 1";
+    pub COUNT_NEEDED = include_str!("store/count_needed.sql");
+    pub CANCEL_RELEASED = include_str!("store/cancel_released.sql");
+    /// Records in the audit log that an operator has released a subscription's events.
+    pub AUDIT_RELEASE =
+        "insert into hooks_relay.audit (actor, action, subject, affected, details)
+         values ('maintenance', 'delivery.cancel_many', $subscription_id, $events::bigint,
+             '{\"released\": true}')";
     /// Finds a source's last event of a day that arrived before the cutoff. Returns null if there
     /// is none.
     pub LAST_BEFORE =
@@ -67,23 +89,19 @@ hooks_core::statements! {
     pub PURGE_DUPLICATES_OF_DELETED = include_str!("store/purge_duplicates_of_deleted.sql");
     pub PURGE_SEARCH_OF_DELETED = include_str!("store/purge_search_of_deleted.sql");
     pub FORGET_DAY = include_str!("store/forget_day.sql");
-    /// Deletes at most 5,000 deliveries that finished before the retention period, with their
-    /// attempts.
-    pub PURGE_HISTORY =
-        "delete from hooks_relay.deliveries
-         where id = any(array(
-             select id from hooks_relay.deliveries
-             where created_at < now() - $retention_seconds::float8 * interval '1 second'
-                 and completed_at < now() - $retention_seconds::float8 * interval '1 second' limit 5000))";
-    /// Removes subscriptions that operators deleted longer ago than the retention period, once they
-    /// have no deliveries left. Also removes the records of backlogs that were cancelled that long
-    /// ago.
+    pub PURGE_HISTORY = include_str!("store/purge_history.sql");
+    /// Deletes the records of the events that the filters of deleted subscriptions could not read.
+    pub PURGE_UNREADABLE =
+        "delete from hooks_relay.unreadable_events
+         where subscription_id in (select id from hooks_relay.subscriptions where deleted_at is not null)";
+    /// Removes subscriptions that operators deleted before `$cutoff`, once they have no deliveries
+    /// left. Also removes the records of backlogs that were cancelled before that time.
     pub PURGE_SUBSCRIPTIONS =
         "with expired_backlogs as (
              delete from hooks_relay.cancelled_backlogs
-             where cancelled_at < now() - $retention_seconds::float8 * interval '1 second')
+             where cancelled_at < $cutoff)
          delete from hooks_relay.subscriptions subscription
-         where deleted_at < now() - $retention_seconds::float8 * interval '1 second'
+         where deleted_at < $cutoff
              and not exists (
                  select from hooks_relay.deliveries delivery
                  where delivery.subscription_id = subscription.id)";
@@ -92,7 +110,7 @@ hooks_core::statements! {
     /// of tokens can show them.
     pub PURGE_TOKENS =
         "delete from hooks_relay.tokens
-         where least(expires_at, revoked_at) < now() - interval '30 days'";
+         where least(expires_at, revoked_at) < $now::timestamptz - interval '30 days'";
     /// Deletes replay requests after an hour, since connected listeners read them within seconds.
     /// `replay_head` stays, because it numbers new requests.
     pub PURGE_REPLAYS =
@@ -126,7 +144,7 @@ hooks_core::statements! {
              where recency > 20)";
     /// Deletes the audit rows from before the retention period.
     pub PURGE_AUDIT =
-        "delete from hooks_relay.audit where at < now() - $retention_seconds::float8 * interval '1 second'";
+        "delete from hooks_relay.audit where at < $cutoff";
     /// Clears the deduplication keys of erased events, once the events are outside every
     /// `dedupe_window`.
     pub CLEAR_ERASED_DEDUPE_KEYS = "select hooks_relay.clear_erased_dedupe_keys()";

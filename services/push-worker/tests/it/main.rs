@@ -13,6 +13,7 @@ mod erasure;
 mod fencing;
 mod filters;
 mod handler_errors;
+mod kept_events;
 mod lag;
 mod ledger;
 mod maintenance;

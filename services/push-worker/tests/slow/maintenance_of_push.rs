@@ -3,13 +3,19 @@
 use crate::support::again;
 use crate::support::maintenance::{count, open, run, store, target};
 use crate::support::rig::{
-    ALERT_TEXTS, Rig, claim_one, claim_up_to, final_failure, record, retryable, success,
+    ALERT_TEXTS, Rig, claim_one, claim_up_to, record, retryable, success,
 };
-use hooks_core::db::{ConnectionOptions, connect};
+use hooks_core::db::{Connection, ConnectionOptions, connect};
+use hooks_inspector_api::events::ReplayTargets;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::{TIMEOUT, until};
 use std::time::Duration;
+
+async fn replay_first(operator: &Connection) {
+    let replayed = again::replay(operator, "render", 1, ReplayTargets::All).await;
+    assert_eq!(replayed.expect("a replay").len(), 1);
+}
 
 #[tokio::test]
 async fn expired_backlog_is_reported_by_a_worker_if_maintenance_fails_to() {
@@ -53,7 +59,7 @@ async fn partition_is_kept_if_one_of_its_events_is_replayed_at_the_same_time() {
     let connection = rig.connection().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     let claimed = claim_one(&connection).await;
-    record(&connection, final_failure(&claimed)).await;
+    record(&connection, success(&claimed)).await;
 
     let url = rig.db.url_for("inspector");
     let proxy = Proxy::to_database(&url).await;
@@ -79,7 +85,7 @@ async fn partition_is_kept_if_one_of_its_events_is_replayed_at_the_same_time() {
         gate.open();
     };
 
-    tokio::join!(again::retry(&operator, &claimed.id), maintenance);
+    tokio::join!(replay_first(&operator), maintenance);
 
     let report = run(&open(&rig.db).await).await;
     assert_eq!(report.partitions_dropped, [], "{report:?}");
@@ -226,7 +232,7 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     let connection = rig.connection().await;
     let claimed = claim_one(&connection).await;
-    record(&connection, final_failure(&claimed)).await;
+    record(&connection, success(&claimed)).await;
     rig.db
         .execute("update subscription_cursors set cursor = 2", &[])
         .await;
@@ -247,7 +253,7 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
             gate.waiting() == 1
         })
         .await;
-        again::retry(&rig.operator().await, &claimed.id).await;
+        replay_first(&rig.operator().await).await;
         gate.open();
     };
 

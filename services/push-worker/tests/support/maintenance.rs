@@ -47,7 +47,11 @@ pub async fn open(db: &TestDb) -> Connection {
 }
 
 pub async fn run(connection: &Connection) -> MaintenanceReport {
-    match maintenance::run_once(connection, &settings())
+    run_with(connection, &settings()).await
+}
+
+pub async fn run_with(connection: &Connection, settings: &MaintenanceSettings) -> MaintenanceReport {
+    match maintenance::run_once(connection, settings)
         .await
         .expect("a round of maintenance")
     {

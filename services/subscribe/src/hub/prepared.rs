@@ -104,7 +104,7 @@ impl PreparedEvent {
 pub struct PreparedPage {
     pub events: Vec<Arc<PreparedEvent>>,
     pub through: i64,
-    /// The events that retention has deleted between the cursor and the first event. They are
-    /// counted only if `PageRequest::resumes` is true.
-    pub expired: Option<MissedEvents>,
+    /// The events of the range that retention has deleted, in order. They are counted only if
+    /// `PageRequest::resumes` is true.
+    pub expired: Vec<MissedEvents>,
 }

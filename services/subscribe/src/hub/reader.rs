@@ -34,8 +34,8 @@ pub struct PageRequest {
     pub head: SourceHead,
     /// Events signed before this are stale: their headers and body are not read.
     pub fresh_from: Option<OffsetDateTime>,
-    /// Whether a client has reconnected with `after` as its cursor. The page then also says which of
-    /// the next events retention has deleted.
+    /// Whether a client has reconnected with a cursor. The page then also says which of its events
+    /// retention has deleted.
     pub resumes: bool,
 }
 
@@ -45,7 +45,7 @@ pub async fn page(connection: &Connection, request: &PageRequest) -> Result<Prep
         None => PreparedPage {
             events: Vec::new(),
             through: request.head.sequence.max(request.after),
-            expired: None,
+            expired: Vec::new(),
         },
         Some(span) => {
             let through = span.last_sequence.unwrap_or(request.head.sequence);
@@ -54,16 +54,28 @@ pub async fn page(connection: &Connection, request: &PageRequest) -> Result<Prep
     };
 
     if request.resumes {
-        let next = match page.events.first() {
-            Some(event) => event.sequence,
-            None => page.through + 1,
-        };
-        if next > request.after + 1 {
-            page.expired =
-                store::count_between(connection, &request.source, request.after, next).await?;
+        let holes = holes(request.after, &page);
+        if !holes.is_empty() {
+            page.expired = store::count_between(connection, &request.source, &holes).await?;
         }
     }
     Ok(page)
+}
+
+/// Finds where a page lacks sequences, and returns the two sequences around each such hole. There
+/// can be many, because retention keeps the old events that a subscription has not received.
+fn holes(after: i64, page: &PreparedPage) -> Vec<(i64, i64)> {
+    let stored = page.events.iter().map(|event| event.sequence);
+
+    let mut holes = Vec::new();
+    let mut previous = after;
+    for next in stored.chain([page.through + 1]) {
+        if next > previous + 1 {
+            holes.push((previous, next));
+        }
+        previous = next;
+    }
+    holes
 }
 
 /// Reads new events after the ring's newest event, which arrived at `newest_at`.
@@ -105,7 +117,7 @@ pub async fn newest(
     let page = PreparedPage {
         events,
         through: head.sequence,
-        expired: None,
+        expired: Vec::new(),
     };
     Ok(InitialPage { base, page })
 }
@@ -153,7 +165,7 @@ async fn read_day(
     Ok(PreparedPage {
         events,
         through,
-        expired: None,
+        expired: Vec::new(),
     })
 }
 

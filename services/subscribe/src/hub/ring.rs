@@ -135,7 +135,7 @@ mod tests {
         PreparedPage {
             events: sequences.iter().map(event).collect(),
             through,
-            expired: None,
+            expired: Vec::new(),
         }
     }
 

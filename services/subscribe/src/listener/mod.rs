@@ -304,9 +304,11 @@ impl Listener {
         }
 
         loop {
-            if let Some(expired) = self.pager.finish_read().await {
+            self.pager.finish_read().await;
+            if let Some(expired) = self.pager.take_expired(self.cursor) {
                 self.queue
                     .push_update(NoticeReason::Expired, Some(expired), expired.last);
+                return ReadOutcome::TryAgain;
             }
 
             if !self.hub.may_send() {

@@ -15,6 +15,8 @@ use uuid::Uuid;
 pub struct Pager {
     /// The events of the page that the listener's cursor has not passed yet.
     events: VecDeque<Arc<PreparedEvent>>,
+    /// The page's deleted events of which the client has yet to be told.
+    expired: VecDeque<MissedEvents>,
     /// The last sequence that the page covers.
     end: i64,
     /// The value of [`Feed::generation`] when the page was read.
@@ -25,17 +27,21 @@ pub struct Pager {
     /// The cursor with which the client has reconnected, until the first page is read. None if it
     /// started at 0, because such a client asks for whatever is stored, and so misses nothing.
     resumed_at: Option<i64>,
+    /// Whether the client has reconnected with such a cursor.
+    has_resumed: bool,
 }
 
 impl Pager {
     pub fn new(feed: &Feed, cursor: i64) -> Self {
         Self {
             events: VecDeque::new(),
+            expired: VecDeque::new(),
             end: cursor,
             generation: feed.generation(),
             memory: None,
             running_read: None,
             resumed_at: (cursor > 0).then_some(cursor),
+            has_resumed: cursor > 0,
         }
     }
 
@@ -63,6 +69,7 @@ impl Pager {
         if self.generation != feed.generation() {
             self.generation = feed.generation();
             self.events = VecDeque::new();
+            self.expired.clear();
             self.end = cursor;
         }
 
@@ -93,24 +100,40 @@ impl Pager {
             after: cursor,
             head: feed.head(),
             fresh_from,
-            resumes: self.is_resuming_at(cursor),
+            resumes: self.has_resumed,
         };
         self.running_read = Some(hub.read_page(client_id, request));
     }
 
-    /// Waits for the running read, if there is one, and continues with its page. Returns the events
-    /// that retention has deleted between the client's cursor and that page. Cancel-safe.
-    pub async fn finish_read(&mut self) -> Option<MissedEvents> {
-        let result = self.running_read.as_mut()?.await;
+    /// Waits for the running read, if there is one, and continues with its page. Cancel-safe.
+    pub async fn finish_read(&mut self) {
+        let Some(read) = self.running_read.as_mut() else {
+            return;
+        };
+        let result = read.await;
         self.running_read = None;
 
         // If the read was interrupted, the listener starts another one.
-        let ReservedPage { page, memory } = result.ok()?;
+        let Ok(ReservedPage { page, memory }) = result else {
+            return;
+        };
 
         self.resumed_at = None;
         self.events = page.events.into();
+        self.expired = page.expired.into();
         self.end = page.through;
         self.memory = Some(memory);
-        page.expired
+    }
+
+    /// Returns the page's next deleted events, once `cursor` has passed all stored events before
+    /// them. A client moves its own cursor past the deleted events, so it must not hear of them
+    /// sooner.
+    pub fn take_expired(&mut self, cursor: i64) -> Option<MissedEvents> {
+        let expired = self.expired.front()?;
+        let next_stored = self.events.iter().find(|event| event.sequence > cursor);
+        if next_stored.is_some_and(|event| event.sequence < expired.first) {
+            return None;
+        }
+        self.expired.pop_front()
     }
 }

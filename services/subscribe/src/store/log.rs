@@ -6,7 +6,7 @@ use hooks_core::event::{Event, stored_body};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_subscribe_api::MissedEvents;
-use hooks_subscribe_api::event_days::day_after;
+use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use hooks_verify::{Header, Locations};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -26,14 +26,17 @@ hooks_core::statements! {
          from hooks_relay.source_heads head
          where source = any($sources)";
 
-    /// Counts the sequences that were assigned between `$after` and `$before`, with their range.
+    /// For each range between `$afters` and `$befores`, counts the sequences that were assigned in
+    /// it, and returns their bounds. Leaves out the ranges without any.
     COUNT_BETWEEN =
-        "select hooks_relay.count_events($source, $after, $before::bigint - 1) as count,
+        "select hooks_relay.count_events($source, hole.after, hole.before - 1) as count,
              lower(used) as first, upper(used) - 1 as last
-         from hooks_relay.used_sequences($source, $after, $before::bigint - 1) used
-         where not isempty(used)";
+         from unnest($afters::bigint[], $befores::bigint[]) as hole (after, before),
+             hooks_relay.used_sequences($source, hole.after, hole.before - 1) used
+         where not isempty(used)
+         order by hole.after";
 
-    COUNT_AFTER = "select hooks_relay.count_after($source, $after) as count";
+    COUNT_AFTER = include_str!("count_after.sql");
 
     /// The first stored event of one day after a sequence.
     FIRST_AFTER =
@@ -127,54 +130,55 @@ pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<He
     connection.list(query!(HEADS { sources })).await
 }
 
-/// Counts the events that a source has had between two sequences, including deleted events. Returns
-/// `None` if no event had such a number, because a restore or a failover skipped them all.
+/// Counts the deleted events in each hole of a source's sequences, given as the two sequences around
+/// it. Leaves out a hole that never had an event, because a restore or a failover made it.
 pub async fn count_between(
     connection: &Connection,
     source: &str,
-    after: i64,
-    before: i64,
-) -> Result<Option<MissedEvents>, Error> {
+    holes: &[(i64, i64)],
+) -> Result<Vec<MissedEvents>, Error> {
+    let (afters, befores): (Vec<i64>, Vec<i64>) = holes.iter().copied().unzip();
     let query = query!(COUNT_BETWEEN {
         source,
-        after,
-        before
+        afters,
+        befores
     });
-    let Some(row) = connection.row(query).await? else {
-        return Ok(None);
-    };
 
-    let count = row.try_get::<_, i64>("count")?.unsigned_abs();
-    Ok(Some(MissedEvents {
-        count,
-        first: row.try_get("first")?,
-        last: row.try_get("last")?,
-    }))
+    let mut missed = Vec::new();
+    for row in connection.rows(query).await? {
+        missed.push(MissedEvents {
+            count: row.try_get::<_, i64>("count")?.unsigned_abs(),
+            first: row.try_get("first")?,
+            last: row.try_get("last")?,
+        });
+    }
+    Ok(missed)
 }
 
-/// How many events are stored after a sequence. It counts sequences from the first stored event on,
-/// so the result is too high if retention has kept an old event for a delivery but deleted later
-/// events.
+/// How many events are stored after a sequence.
 pub async fn count_after(connection: &Connection, source: &str, after: i64) -> Result<i64, Error> {
-    let Some(first) = first_after(connection, source, after).await? else {
+    let Some((first, span)) = first_after(connection, source, after).await? else {
         return Ok(0);
     };
 
-    let before_first = first - 1;
     let query = query!(COUNT_AFTER {
         source,
-        after: before_first
+        first,
+        day: span.day.0,
+        day_start: span.day.start(),
+        day_end: span.day.end(),
+        day_last: span.last_sequence.unwrap_or(i64::MAX)
     });
     connection.value(query).await
 }
 
-/// Finds the first stored event after a sequence. It may search several days, because the bounds of
-/// a day still include the events that retention has deleted.
+/// Finds the first stored event after a sequence, and its day. It may search several days, because
+/// the bounds of a day still include the events that retention has deleted.
 async fn first_after(
     connection: &Connection,
     source: &str,
     mut after: i64,
-) -> Result<Option<i64>, Error> {
+) -> Result<Option<(i64, DaySpan)>, Error> {
     while let Some(span) = day_after(connection, source, after).await? {
         let day_start = span.day.start();
         let day_end = span.day.end();
@@ -185,7 +189,7 @@ async fn first_after(
             day_end
         });
         if let Some(first) = connection.find_value(query).await? {
-            return Ok(Some(first));
+            return Ok(Some((first, span)));
         }
 
         let Some(last) = span.last_sequence else {

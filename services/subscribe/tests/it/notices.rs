@@ -120,9 +120,8 @@ async fn client_cut_before_its_first_event_misses_nothing() {
     }
 }
 
-/// Stores `old` events dated ten days ago and `new` ones dated now. Then maintenance removes those
-/// older than a week.
-async fn pruned(old: i64, new: i64) -> TestApp {
+/// Stores `old` events dated ten days ago and `new` ones dated now.
+async fn with_old_events(old: i64, new: i64) -> TestApp {
     let relay = start().await;
     let at = now() - time::Duration::days(10);
     // Maintenance can only drop partitions that its own role owns.
@@ -149,6 +148,12 @@ async fn pruned(old: i64, new: i64) -> TestApp {
         relay.writer.append_quietly(&fresh_event()).await;
     }
 
+    relay
+}
+
+/// The same, after maintenance has removed the events that are older than a week.
+async fn pruned(old: i64, new: i64) -> TestApp {
+    let relay = with_old_events(old, new).await;
     prune(&relay).await;
     relay
 }
@@ -283,4 +288,37 @@ async fn cursor_ahead_of_the_log_gets_a_notice() {
             notice(9, "ahead_of_log", 0, None)
         ]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_events_are_reported_around_those_that_a_subscription_keeps() {
+    let relay = with_old_events(9, 2).await;
+    let given_up = "insert into subscriptions (id, name, source, url, secret, created_by)
+        values ('sub_1', 'one', 'render', 'http://127.0.0.1:9', '', 'test');
+        insert into subscription_cursors (subscription_id, source, cursor)
+        values ('sub_1', 'render', 11);
+        insert into deliveries
+            (id, subscription_id, source, sequence, received_at, state, failure, completed_at)
+        select new_delivery_id(), 'sub_1', source, sequence, received_at, 'failed', 'gone', now()
+        from events where sequence in (3, 4, 7)";
+    let client = relay.db.client().await;
+    client.batch_execute(given_up).await.expect("deliveries");
+    prune(&relay).await;
+
+    let mut stream = relay.listen("/subscribe/render?since=2").await;
+    let expected = [
+        "3",
+        "4",
+        "expired 2 events 5..6",
+        "7",
+        "expired 2 events 8..9",
+        "10",
+        "11",
+    ];
+    assert_eq!(next(&mut stream, 7).await, expected);
+
+    for (since, stored) in [(0, 5), (3, 4), (7, 2)] {
+        let path = format!("/subscribe/render/count?since={since}");
+        assert_eq!(relay.get(&path).await.json()["count"], stored, "{since}");
+    }
 }

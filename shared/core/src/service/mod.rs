@@ -15,6 +15,7 @@ pub use runtime::{Addresses, ServiceRuntime};
 pub use settings::{RetentionSettings, ServiceConfig};
 
 use crate::config::{self, Service};
+use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 use futures_util::future::LocalBoxFuture;
 use healthcheck::HealthcheckKind;
@@ -100,19 +101,44 @@ pub struct OneOffTask {
     pub flag: &'static str,
     /// The flag's line in `--help`.
     pub help: &'static str,
-    /// Does the work. Its argument is the path of the configuration file.
-    pub run: fn(PathBuf) -> LocalBoxFuture<'static, TaskResult>,
+    /// What `--help` calls the flag's values, if it takes one or more.
+    pub value_name: Option<&'static str>,
+    /// Does the work.
+    pub run: fn(TaskArgs) -> LocalBoxFuture<'static, TaskResult>,
 }
 
 impl OneOffTask {
     fn to_arg(self) -> Arg {
-        Arg::new(self.flag)
+        let arg = Arg::new(self.flag)
             .long(self.flag)
             .help(self.help)
-            .action(ArgAction::SetTrue)
             .group("task")
-            .conflicts_with_all(["check_config", "healthcheck"])
+            .conflicts_with_all(["check_config", "healthcheck"]);
+        match self.value_name {
+            Some(name) => arg.value_name(name).num_args(1..),
+            None => arg.action(ArgAction::SetTrue),
+        }
     }
+}
+
+/// The flag `--yes`, which only programs with tasks have.
+fn yes_arg() -> Arg {
+    Arg::new("yes")
+        .long("yes")
+        .help("Do not ask")
+        .action(ArgAction::SetTrue)
+        .requires("task")
+}
+
+/// What the command line gives a [`OneOffTask`].
+#[derive(Debug)]
+pub struct TaskArgs {
+    /// The path of the configuration file.
+    pub config: PathBuf,
+    /// The values of the task's flag.
+    pub values: Vec<String>,
+    /// Whether the task may go ahead without asking.
+    pub yes: bool,
 }
 
 /// The line that a [`OneOffTask`] prints at its end, if any, or why it failed.
@@ -165,11 +191,21 @@ pub async fn run<R: RunningService>(
             arg.default_value(service.ports().admin)
         })
         .args(R::TASKS.iter().map(|task| task.to_arg()))
+        .args(R::TASKS.first().map(|_| yes_arg()))
         .get_matches();
     let args = ServiceArgs::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
 
-    let result = match R::TASKS.iter().find(|task| matches.get_flag(task.flag)) {
-        Some(task) => run_task(service, &args, task).await,
+    let is_given = |flag| matches.value_source(flag) == Some(ValueSource::CommandLine);
+    let result = match R::TASKS.iter().find(|task| is_given(task.flag)) {
+        Some(task) => {
+            let values = task.value_name.and_then(|_| matches.get_many(task.flag));
+            let args = TaskArgs {
+                config: args.config,
+                values: values.unwrap_or_default().cloned().collect(),
+                yes: is_given("yes"),
+            };
+            run_task(service, args, task).await
+        }
         None => serve(service, &args, start).await.map_err(Into::into),
     };
     match result {
@@ -183,13 +219,13 @@ pub async fn run<R: RunningService>(
 
 async fn run_task(
     service: Service,
-    args: &ServiceArgs,
+    args: TaskArgs,
     task: &OneOffTask,
 ) -> Result<(), Box<dyn std::error::Error>> {
     production::check()?;
     crate::telemetry::logging::start(service.name());
 
-    if let Some(line) = (task.run)(args.config.clone()).await? {
+    if let Some(line) = (task.run)(args).await? {
         println!("{line}");
     }
     Ok(())

@@ -3,6 +3,7 @@
 mod aurora_and_neon;
 mod commit_order;
 mod failover;
+mod kept_events;
 mod restore;
 mod retention;
 mod several_hosts;

@@ -574,6 +574,45 @@ pub const MISCONFIGURED: &[Case] = &[
 ];
 
 /// Problems that stop all events.
+/// These share their subject, so each needs a relay of its own.
+pub const RETENTION: &[Case] = &[
+    Case {
+        kind: "events_kept",
+        subject: Some("Retention"),
+        cause: &[
+            Subscribe(""),
+            Run("subscriptions pause NAME"),
+            EVENT,
+            AgeEvents("40 days"),
+            Maintain,
+        ],
+        repair: &[
+            Run("deliveries cancel -s NAME --include-given-up --yes"),
+            RESUME,
+            Maintain,
+        ],
+        ..ALERTING
+    },
+    Case {
+        kind: "retention_lagging",
+        subject: Some("Retention"),
+        cause: &[
+            Sql("update retention_clock
+                set own_time = now() - interval '9 days', set_at = now() - interval '9 days'"),
+            Maintain,
+        ],
+        repair: &[RunMaintenance("--catch-up --yes")],
+        ..ALERTING
+    },
+    Case {
+        kind: "retention_ambiguous",
+        subject: Some("Retention"),
+        cause: &[Edit(" NAME: {", " NAME: {retention: 6m, "), RELOAD],
+        repair: &[Edit("retention: 6m", "retention: 6mo"), RELOAD],
+        ..ALERTING
+    },
+];
+
 pub const OUTAGES: &[Case] = &[
     Case {
         kind: "service_down",

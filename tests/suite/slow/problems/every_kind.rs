@@ -1,6 +1,6 @@
 //! Causes each kind of problem and repairs it. The API, pages, commands and alerts must agree.
 
-use super::cases::{Case, INDEPENDENT, MISCONFIGURED, OUTAGES};
+use super::cases::{Case, INDEPENDENT, MISCONFIGURED, OUTAGES, RETENTION};
 use super::views::{Problem, Viewer};
 use crate::support::problem_steps::Step;
 use crate::support::with_sources;
@@ -200,7 +200,8 @@ fn compare_with_cases(problems: &[Problem], cases: &[Case]) -> Result<(), String
     }
 
     for problem in problems {
-        if !cases.iter().any(|case| case.subject() == problem.name) {
+        let is_about = |case: &Case| [case.subject(), case.name()].contains(&problem.name);
+        if !cases.iter().any(is_about) {
             return Err(format!("unexpected: {problem:?}"));
         }
     }
@@ -257,6 +258,15 @@ async fn misconfigured_services_show_everywhere_until_repaired() {
 }
 
 #[tokio::test]
+async fn problems_of_retention_show_everywhere_until_repaired() {
+    for case in RETENTION.chunks(1) {
+        let mut scenario = Scenario::start(case, "own").await;
+        scenario.cause().await;
+        scenario.repair().await;
+    }
+}
+
+#[tokio::test]
 async fn outages_show_everywhere_until_repaired() {
     let mut scenario = Scenario::start(OUTAGES, "no-worker").await;
 
@@ -285,7 +295,7 @@ async fn every_kind_of_problem_has_a_case() {
         .expect("the kinds");
     let kinds: BTreeSet<&str> = kinds.iter().filter_map(|kind| kind.as_str()).collect();
 
-    let cases = [INDEPENDENT, MISCONFIGURED, OUTAGES].into_iter().flatten();
+    let cases = [INDEPENDENT, MISCONFIGURED, RETENTION, OUTAGES].into_iter().flatten();
     assert_eq!(
         kinds,
         cases.map(|case| case.kind).chain(["other"]).collect()

@@ -91,17 +91,15 @@ impl EventReader<'_> {
         })
     }
 
-    /// Whether retention has deleted the event that follows `after`. Retention deletes the oldest
-    /// events first, so this compares it with the oldest stored event.
+    /// Whether the event that follows `after` is gone, although nobody has erased it.
     async fn has_expired(&self, after: i64) -> Result<bool> {
         let query = ListQuery {
+            after: Some(after),
             order: Some(Order::OldestFirst),
             ..ListQuery::default()
         };
-        let oldest = self.endpoint.first(self.source, query).await?;
-
         let next = after + 1;
-        if oldest.is_some_and(|oldest| oldest <= next) {
+        if self.endpoint.first(self.source, query).await? == Some(next) {
             return Ok(false);
         }
 

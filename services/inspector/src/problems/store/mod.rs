@@ -1,5 +1,7 @@
 //! Reads the facts from which the rules derive problems.
 
+pub mod retention;
+
 use crate::state::AppState;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};

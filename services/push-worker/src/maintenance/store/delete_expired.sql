@@ -1,5 +1,5 @@
--- Deletes the listed events of a source, except those that a subscription has yet to receive. The
--- caller must hold the locks on the source's cursor rows.
+-- Deletes the listed events of a source, except those that a subscription needs which is not
+-- $released. The caller must hold the locks on the source's cursor rows.
 --
 -- It repeats the checks of find_expired.sql, because an operator may have replayed an event since.
 delete from hooks_relay.events
@@ -10,8 +10,11 @@ where source = $source
         where sequence <= coalesce(
             (select min(cursor_row.cursor)
              from hooks_relay.subscription_cursors cursor_row
-             where cursor_row.source = $source and cursor_row.state <> 'deleted'),
+             where cursor_row.source = $source and cursor_row.state <> 'deleted'
+                 and cursor_row.subscription_id <> all($released::text[])),
             sequence)
         except
         select sequence
-        from hooks_relay.open_deliveries($source, $received_from, $received_before)))
+        from hooks_relay.needed_events(
+            $source, $received_from, $received_before, $first_sequence, $last_sequence)
+        where subscription_id <> all($released)))

@@ -1,15 +1,14 @@
--- Checks whether a subscription has yet to receive any of a source's events of one day: either its
--- cursor is before the day's last event, or an event has an open delivery.
+-- Checks whether a subscription needs any of a source's events in a period, the last of which has
+-- $last_sequence: either its cursor is before that event, or `needed_events()` lists one. Ignores
+-- the $released subscriptions.
 select
     exists (
         select from hooks_relay.subscription_cursors cursor_row
         where cursor_row.source = $source
             and cursor_row.state <> 'deleted'
-            and cursor_row.cursor < (
-                select event.sequence
-                from hooks_relay.events event
-                where event.source = $source
-                    and event.received_at >= $day_start and event.received_at < $day_end
-                order by event.sequence desc
-                limit 1))
-    or exists (select from hooks_relay.open_deliveries($source, $day_start, $day_end)) as needed
+            and cursor_row.subscription_id <> all($released::text[])
+            and cursor_row.cursor < $last_sequence::bigint)
+    or exists (
+        select from hooks_relay.needed_events(
+            $source, $received_from, $received_before, $first_sequence, $last_sequence)
+        where subscription_id <> all($released)) as needed

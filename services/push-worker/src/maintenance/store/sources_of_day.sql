@@ -19,11 +19,11 @@ visited_source as (
     where previous.source = any($sources::text[])
 )
 
-select source, false as is_listed
+select source
 from visited_source
 where source is not null and source <> all($sources)
 union all
-select name, true
+select name
 from unnest($sources) as name
 cross join lateral (
     select from hooks_relay.events event
