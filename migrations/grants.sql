@@ -174,6 +174,8 @@ grant select
     on hooks_relay.subscription_settings, hooks_relay.failing_subscriptions
     to PREFIX_push_worker;
 grant select, insert on hooks_relay.cancelled_backlogs to PREFIX_inspector;
+grant insert on hooks_relay.unreadable_events to PREFIX_push_worker;
+grant select, delete on hooks_relay.unreadable_events to PREFIX_inspector;
 grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
 grant execute

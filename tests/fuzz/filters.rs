@@ -86,7 +86,7 @@ fn any_event(random: &mut Random) {
         .flatten()
     {
         assert_eq!(
-            filter.matches(&document),
+            filter.decide(&document).is_match(),
             filter.explain(&document).is_none(),
             "{filter}"
         );

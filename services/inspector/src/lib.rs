@@ -47,6 +47,7 @@ pub fn statements() -> Vec<Sql> {
         overview::store::STATEMENTS.to_vec(),
         problems::missing::STATEMENTS.to_vec(),
         problems::store::STATEMENTS.to_vec(),
+        problems::store::unreadable::STATEMENTS.to_vec(),
         push::store::statements(),
         sources::store::statements(),
     ];

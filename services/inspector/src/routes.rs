@@ -48,8 +48,8 @@ fn overview() -> Vec<Route> {
             .about("listProblems", "List what is wrong now"),
         route!(Post "/api/problems/{id}/dismiss" Admin api::dismiss).about(
             "dismissProblem",
-            "Dismiss a warning about missing webhooks or a stopped service; `id` is its \
-             `next_step.occurrence_id`",
+            "Dismiss a warning about missing webhooks, unreadable events or a stopped service; \
+             `id` is its `next_step.occurrence_id`",
         ),
         route!(Get "/problems/{id}/dismiss" Admin overview::confirm_dismiss),
         route!(Post "/problems/{id}/dismiss" Admin overview::dismiss),

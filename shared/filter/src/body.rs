@@ -49,6 +49,14 @@ pub enum UnreadableBody {
     TooLarge,
 }
 
+impl UnreadableBody {
+    /// Whether the body is malformed or exceeds a limit. A body in a format that filters don't read,
+    /// such as XML, is not broken.
+    pub fn is_broken(self) -> bool {
+        self != Self::OtherType
+    }
+}
+
 /// A body that filters can read.
 #[derive(Debug)]
 pub enum BodyContent {
@@ -57,6 +65,22 @@ pub enum BodyContent {
     /// The names and values of a form, in the order in which they were sent. The value of a file is
     /// its name.
     Form(Vec<(String, String)>),
+}
+
+impl BodyContent {
+    /// The body as JSON, in which a form is an object.
+    fn into_json(self) -> Result<Json, UnreadableBody> {
+        let pairs = match self {
+            Self::Json(json) => return Ok(json),
+            Self::Form(pairs) => pairs,
+        };
+
+        let mut fields = Fields::new();
+        for (name, value) in pairs {
+            add_form_field(&mut fields, name, value);
+        }
+        to_json(&fields).ok_or(UnreadableBody::BrokenForm)
+    }
 }
 
 /// What the headers of a request say about its body.
@@ -192,17 +216,19 @@ impl BodyFormat {
     /// # Errors
     /// The body has another format, or is broken.
     pub fn parse(&self, body: &Bytes) -> Result<Option<Json>, UnreadableBody> {
-        let pairs = match self.read(body)? {
-            None => return Ok(None),
-            Some(BodyContent::Json(json)) => return Ok(Some(json)),
-            Some(BodyContent::Form(pairs)) => pairs,
-        };
+        self.read(body)?.map(BodyContent::into_json).transpose()
+    }
 
-        let mut fields = Fields::new();
-        for (name, value) in pairs {
-            add_form_field(&mut fields, name, value);
+    /// Like [`Self::parse`], but a form that begins like JSON counts as broken JSON. curl and
+    /// Python's urllib label JSON as a form, and any text parses as a form.
+    pub(crate) fn parse_strictly(&self, body: &Bytes) -> Result<Option<Json>, UnreadableBody> {
+        let content = self.read(body)?;
+
+        let begins_like_json = matches!(body.trim_ascii_start(), [b'{', ..] | [b'[', b'{', ..]);
+        if begins_like_json && matches!(content, Some(BodyContent::Form(_))) {
+            return Err(UnreadableBody::BrokenJson);
         }
-        to_json(&fields).map(Some).ok_or(UnreadableBody::BrokenForm)
+        content.map(BodyContent::into_json).transpose()
     }
 
     /// Reads a decompressed body as JSON or as a form. None if it is empty.

@@ -46,6 +46,21 @@ pub enum ValueTest {
     EndsWith(Vec<String>),
 }
 
+/// Whether a condition holds for an event whose body may be broken. The variants are ordered so that
+/// "and" is the minimum, and "or" is the maximum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Truth {
+    No,
+    Unknown,
+    Yes,
+}
+
+impl From<bool> for Truth {
+    fn from(holds: bool) -> Self {
+        if holds { Self::Yes } else { Self::No }
+    }
+}
+
 impl Condition {
     pub fn matches(&self, value: Value<'_>) -> bool {
         match self {
@@ -72,16 +87,37 @@ impl Condition {
         }
     }
 
-    /// Whether this condition on an event looks at its body.
-    pub fn needs_body(&self) -> bool {
+    /// Like [`Self::matches`], but what a broken body hides is unknown instead of missing.
+    pub fn truth(&self, value: Value<'_>) -> Truth {
+        let truth = |condition: &Self| condition.truth(value);
+
+        match (self, value) {
+            (Self::Object(members, others), Value::Event(_)) => {
+                let of_members = members.iter().map(|member| member.truth(value));
+                let parts = of_members.chain(others.iter().map(truth));
+                parts.min().unwrap_or(Truth::Yes)
+            }
+            (Self::Not(condition), _) => match condition.truth(value) {
+                Truth::No => Truth::Yes,
+                Truth::Unknown => Truth::Unknown,
+                Truth::Yes => Truth::No,
+            },
+            (Self::All(parts), _) => parts.iter().map(truth).min().unwrap_or(Truth::Yes),
+            (Self::Any(parts), _) => parts.iter().map(truth).max().unwrap_or(Truth::No),
+            _ => self.matches(value).into(),
+        }
+    }
+
+    /// Whether this condition on an event looks at the member with this name, such as `body`.
+    pub fn needs(&self, name: &str) -> bool {
         match self {
             Self::Object(members, others) => {
-                members.iter().any(|member| member.name == "body")
-                    || others.iter().any(Self::needs_body)
+                members.iter().any(|member| member.name == name)
+                    || others.iter().any(|other| other.needs(name))
             }
-            Self::Not(condition) => condition.needs_body(),
+            Self::Not(condition) => condition.needs(name),
             Self::All(conditions) | Self::Any(conditions) => {
-                conditions.iter().any(Self::needs_body)
+                conditions.iter().any(|condition| condition.needs(name))
             }
             Self::Value(_) | Self::Array(_) | Self::Exists(_) => false,
         }
@@ -108,6 +144,14 @@ impl Member {
             Some(value) => self.condition.matches(value),
             None => self.condition.matches_missing(),
         }
+    }
+
+    fn truth(&self, event: Value<'_>) -> Truth {
+        // `$exist: false` is how a filter asks for the events whose body it can't read.
+        if event.is_unknown(&self.name) && !self.condition.matches_missing() {
+            return Truth::Unknown;
+        }
+        self.matches(event).into()
     }
 }
 

@@ -145,8 +145,6 @@ impl Document {
     }
 
     /// Why the body cannot be read. None if it can, or if no filter has needed it yet.
-    ///
-    /// For filters, an event with an unreadable body has no `body`.
     pub fn unreadable(&self) -> Option<UnreadableBody> {
         let DocumentContent::Event(root) = &self.0 else {
             return None;
@@ -157,8 +155,19 @@ impl Document {
     /// Whether a filter needed the body, but the body is malformed or exceeds a limit. A body in a
     /// format that filters don't read, such as XML, doesn't count as broken.
     pub fn has_broken_body(&self) -> bool {
-        self.unreadable()
-            .is_some_and(|reason| reason != UnreadableBody::OtherType)
+        self.unreadable().is_some_and(UnreadableBody::is_broken)
+    }
+
+    /// Parses an event's body now, so that [`Self::unreadable`] knows the result.
+    pub(crate) fn parse_body(&self) {
+        if let DocumentContent::Event(root) = &self.0 {
+            root.parsed();
+        }
+    }
+
+    /// Whether this is an event without a type.
+    pub(crate) fn lacks_type(&self) -> bool {
+        matches!(&self.0, DocumentContent::Event(root) if !root.has_type)
     }
 
     /// The size of the body in bytes, as received or decompressed, whichever is larger. Calling
@@ -254,6 +263,7 @@ const MAX_CANDIDATES: usize = 4;
 pub struct EventObject {
     /// All members except the body.
     metadata: Json,
+    has_type: bool,
     format: BodyFormat,
     raw_body: Bytes,
     decompressed: OnceLock<Result<Bytes, UnreadableBody>>,
@@ -307,6 +317,7 @@ impl EventObject {
         };
         Self {
             metadata: to_json(&metadata).expect("an object of strings"),
+            has_type: event.event_type.is_some(),
             format: BodyFormat::from_headers(event.headers),
             raw_body: event.body.clone(),
             decompressed: OnceLock::new(),
@@ -319,11 +330,13 @@ impl EventObject {
             .get_or_init(|| self.format.decompress(&self.raw_body))
     }
 
+    fn parsed(&self) -> &Result<Option<Json>, UnreadableBody> {
+        self.body
+            .get_or_init(|| self.format.parse_strictly(&self.decompressed().clone()?))
+    }
+
     fn body(&self) -> Option<Node<'_>> {
-        let parsed = self
-            .body
-            .get_or_init(|| self.format.parse(&self.decompressed().clone()?));
-        match parsed {
+        match self.parsed() {
             Ok(Some(json)) => Some(json.root()),
             Ok(None) | Err(_) => None,
         }
@@ -391,6 +404,17 @@ impl<'a> Value<'a> {
             (Value::Json(node), _) => node.member(name),
         }
         .map(Value::Json)
+    }
+
+    /// Whether nobody can tell what this member of an event is, because the body is broken. That
+    /// includes a missing type, which ingest may have failed to read from the same body.
+    pub fn is_unknown(self, name: &str) -> bool {
+        let Value::Event(EventView { root, .. }) = self else {
+            return false;
+        };
+
+        let depends_on_body = name == "body" || (name == "type" && !root.has_type);
+        depends_on_body && matches!(root.parsed(), Err(reason) if reason.is_broken())
     }
 
     /// The value and, if it is an array, its elements.

@@ -2,7 +2,7 @@
 
 use crate::body::UnreadableBody;
 use crate::compile::{Subject, compile};
-use crate::condition::Condition;
+use crate::condition::{Condition, Truth};
 use crate::document::{Document, Value};
 use crate::error::FilterErrors;
 use crate::json::{Json, Node};
@@ -70,28 +70,66 @@ impl Filter {
     }
 
     /// Whether the document meets all conditions. An event whose body is unreadable has no `body`.
+    ///
+    /// This is for readers who may see the event anyway. Subscriptions use [`Self::decide`].
     pub fn matches(&self, document: &Document) -> bool {
         document.any(self.needs_body(), |value| self.condition.matches(value))
     }
 
-    /// Whether the filter looks at the body of an event.
-    pub fn needs_body(&self) -> bool {
-        self.condition.needs_body()
+    /// Like [`Self::matches`], but does not guess if the result depends on a broken body.
+    pub fn decide(&self, document: &Document) -> Decision {
+        let is_match = self.matches(document);
+
+        // `matches` has parsed the body if a condition on it counted. A missing type needs a look
+        // at the body too.
+        if document.lacks_type() && self.condition.needs("type") {
+            document.parse_body();
+        }
+        let Some(reason) = document.unreadable().filter(|reason| reason.is_broken()) else {
+            return if is_match {
+                Decision::Match
+            } else {
+                Decision::Excluded
+            };
+        };
+
+        let reaches = |truth| document.any(false, |event| self.condition.truth(event) >= truth);
+        if reaches(Truth::Yes) {
+            Decision::Match
+        } else if reaches(Truth::Unknown) {
+            Decision::Unreadable(reason)
+        } else {
+            Decision::Excluded
+        }
     }
 
-    /// The first condition that excludes the document. None if the filter matches.
+    /// Whether the filter looks at the body of an event.
+    pub fn needs_body(&self) -> bool {
+        self.condition.needs("body")
+    }
+
+    /// Why [`Self::decide`] leaves the document out: the first condition that excludes it, or its
+    /// broken body. None if the filter matches.
     pub fn explain(&self, document: &Document) -> Option<Exclusion> {
-        if self.matches(document) {
+        let decision = self.decide(document);
+        if decision.is_match() {
             return None;
         }
 
         let json = Json::parse(self.text.clone().into()).ok()?;
+        if let Decision::Unreadable(reason) = decision {
+            return Some(Exclusion {
+                unreadable: Some(reason),
+                ..Exclusion::new("", json.root())
+            });
+        }
+
         let mut exclusion = find_exclusion(json.root(), self.subject, document.root(), "");
 
         let is_about_body = exclusion.path.split('.').any(|name| name == "body")
             || exclusion.condition.contains("\"body\"");
         if is_about_body {
-            exclusion.unreadable = document.unreadable();
+            exclusion.unreadable = document.unreadable().filter(|reason| !reason.is_broken());
         }
 
         exclusion.shadowed_field = shadowed_field(&exclusion.path, document);
@@ -121,6 +159,29 @@ impl Filter {
     }
 }
 
+/// What a subscription's filter makes of an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Decision {
+    /// The event meets all conditions, whatever a broken body may hide.
+    Match,
+    /// The event fails a condition, whatever a broken body may hide.
+    Excluded,
+    /// The result depends on the body, which is broken.
+    Unreadable(UnreadableBody),
+}
+
+impl Decision {
+    /// Whether the event gets a delivery.
+    pub fn is_match(self) -> bool {
+        self == Self::Match
+    }
+
+    /// Whether the result depends on a broken body.
+    pub fn is_unreadable(self) -> bool {
+        matches!(self, Self::Unreadable(_))
+    }
+}
+
 /// The condition of a filter that excludes a document, such as `body.amount: {"$gte":1000}`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exclusion {
@@ -138,6 +199,11 @@ pub struct Exclusion {
 }
 
 impl Exclusion {
+    /// Whether the event might match, if its body were not broken.
+    pub fn is_undecided(&self) -> bool {
+        self.unreadable.is_some_and(UnreadableBody::is_broken)
+    }
+
     fn new(path: &str, condition: Node<'_>) -> Self {
         Self {
             path: path.to_owned(),
@@ -211,7 +277,7 @@ fn find_exclusion(filter: Node<'_>, subject: Subject, value: Value<'_>, path: &s
 
 /// Whether a part of a filter, compiled by itself, excludes the value.
 fn excludes(filter: &str, subject: Subject, value: Value<'_>) -> bool {
-    !compile(filter, subject).is_ok_and(|(_, condition)| condition.matches(value))
+    !compile(filter, subject).is_ok_and(|(_, condition)| condition.truth(value) != Truth::No)
 }
 
 impl FromStr for Filter {

@@ -17,7 +17,8 @@ pub struct DocumentIndex(Mutex<HashMap<Vec<String>, PathIndex>>);
 #[derive(Debug, Default)]
 struct PathIndex {
     by_value: BTreeMap<Scalar<'static>, Vec<usize>>,
-    /// The documents with more than [`MAX_VALUES`] values at this path. They are always candidates.
+    /// The documents with more than [`MAX_VALUES`] values at this path, and those whose broken body
+    /// hides the values. They are always candidates.
     unindexed: Vec<usize>,
 }
 
@@ -25,8 +26,8 @@ struct PathIndex {
 const MAX_VALUES: usize = 100;
 
 impl DocumentIndex {
-    /// The positions of the documents that the filter may match. `documents` must be the same in
-    /// every call.
+    /// The positions of the documents that the filter may match, or may find unreadable.
+    /// `documents` must be the same in every call.
     pub fn candidates<'a>(
         &self,
         filter: &Filter,
@@ -80,7 +81,13 @@ impl PathIndex {
     fn read<'a>(path: &[String], documents: impl Iterator<Item = &'a Document>) -> Self {
         let mut index = Self::default();
         for (number, document) in documents.enumerate() {
-            let mut values = vec![document.root()];
+            let root = document.root();
+            if path.first().is_some_and(|name| root.is_unknown(name)) {
+                index.unindexed.push(number);
+                continue;
+            }
+
+            let mut values = vec![root];
             for name in path {
                 values = values
                     .into_iter()

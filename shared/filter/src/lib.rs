@@ -23,7 +23,7 @@ pub use body::{BodyContent, BodyFormat, UnreadableBody};
 pub use document::{Document, EventParts, NotJson, WalkLimits, split_types};
 pub use error::{FilterError, FilterErrors};
 pub use field::Field;
-pub use filter::{Exclusion, Filter};
+pub use filter::{Decision, Exclusion, Filter};
 pub use hints::{Hint, RecentEvents, SampleEvent};
 pub use index::DocumentIndex;
 pub use json::{Json, MAX_PATH_BYTES, Node};

@@ -33,6 +33,8 @@ pub enum Step {
     Maintain,
     /// Stores this many events of a customer.
     Store(usize, &'static str),
+    /// Stores an event whose JSON is cut off.
+    StoreBroken,
     /// Sends an event that gets a 503.
     FailToStore,
     /// Sends this many requests without the key.
@@ -118,6 +120,9 @@ impl Step {
                 for _ in 0..count {
                     store_event(relay, name, &headers, body.as_bytes()).await;
                 }
+            }
+            Self::StoreBroken => {
+                store_event(relay, name, &[], br#"{"customer": "cus_"#).await;
             }
             Self::FailToStore => {
                 assert_eq!(post_with_key(relay, name, &[], b"{}").await.status, 503)

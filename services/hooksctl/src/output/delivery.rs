@@ -180,6 +180,8 @@ pub fn event_state(paint: Paint, source: &str, summary: &DeliverySummary) -> Str
         )
     } else if summary.pending > 0 {
         named(StateWord::Waiting)
+    } else if summary.unreadable > 0 {
+        marked(Mark::Warning, &format!("Unreadable: {name}"))
     } else if summary.is_cancelled() {
         named(StateWord::Cancelled)
     } else if summary.delivered > 0 {

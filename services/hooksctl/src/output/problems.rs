@@ -14,6 +14,7 @@ use hooks_inspector_api::problems::{
 use hooks_inspector_api::push::Subscription;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use uuid::Uuid;
 
 /// The problems of each source and subscription, if the inspector has listed them.
 #[derive(Debug)]
@@ -159,6 +160,37 @@ pub fn error_commands(problem: &Problem) -> Vec<(String, Hint)> {
     commands
 }
 
+/// Returns the commands that list, send and dismiss the events that a filter could not read, each
+/// with its label. Empty for other kinds of problems.
+fn unreadable_commands(problem: &Problem) -> Vec<(&'static str, Hint)> {
+    let step = &problem.next_step;
+    let (ProblemKind::UnreadableEvents, Some(source), Some(events), Some(id)) = (
+        problem.kind,
+        &problem.subject.source,
+        step.events,
+        step.occurrence_id,
+    ) else {
+        return Vec::new();
+    };
+    let source = quoted(&printable(source));
+    let name = quoted(&printable(&problem.subject.name));
+    let after = events.first - 1;
+
+    let list = hooksctl!("events list {source} -s {name} --state unreadable --after {after}");
+    let send = hooksctl!(
+        "replay {source}/{events} --subscription {name} --state unreadable --ignore-filter"
+    );
+    vec![
+        ("List", list),
+        ("Send", send.needs(Role::Admin)),
+        ("Dismiss", dismiss(id)),
+    ]
+}
+
+fn dismiss(id: Uuid) -> Hint {
+    hooksctl!("doctor --dismiss {id}").needs(Role::Admin)
+}
+
 /// The last line of `status` and `doctor` if no problem needs attention.
 pub fn all_clear(problems: &[Problem]) -> &'static str {
     if problems.iter().any(Problem::is_about_failures) {
@@ -200,6 +232,9 @@ impl Adviser {
         }
         for (purpose, command) in error_commands(problem) {
             self.suggest(&purpose, &command)?;
+        }
+        for (purpose, command) in unreadable_commands(problem) {
+            self.suggest(purpose, &command)?;
         }
         Ok(())
     }
@@ -270,10 +305,7 @@ pub fn next_command(problem: &Problem, subscription: Option<&Subscription>) -> O
         NextAction::Recover => hooksctl!("sources recover {name}").needs(Role::Operator),
         NextAction::RemoveSource => hooksctl!("sources rm {name}").needs(Role::Admin),
         NextAction::ListSubscriptions => hooksctl!("subscriptions list --source {name}"),
-        NextAction::Dismiss => {
-            let id = problem.next_step.occurrence_id?;
-            hooksctl!("doctor --dismiss {id}").needs(Role::Admin)
-        }
+        NextAction::Dismiss => dismiss(problem.next_step.occurrence_id?),
         NextAction::CheckServices => return None,
     })
 }

@@ -2,6 +2,7 @@
 
 use crate::events::{EventState, ReplayTargets};
 use crate::push::StateWord;
+use crate::quantity::grouped;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_push_api::SubscriptionState;
@@ -48,13 +49,23 @@ pub struct BulkReplay {
 }
 
 /// A range of event numbers, which includes both ends.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EventRange {
     /// The first number.
     pub first: i64,
     /// The last number.
     pub last: i64,
+}
+
+/// Displays as hooksctl takes it: `5..9`, or `5` for one event.
+impl fmt::Display for EventRange {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.first == self.last {
+            return write!(formatter, "{}", self.first);
+        }
+        write!(formatter, "{}..{}", self.first, self.last)
+    }
 }
 
 /// What one request of a bulk replay did, or would do.
@@ -100,6 +111,9 @@ pub struct SubscriptionBatch {
     pub ignored_filter: Vec<i64>,
     /// Events that its filter excludes.
     pub filtered_out: Vec<i64>,
+    /// The events in `filtered_out` that might match, but whose body the filter cannot read.
+    #[serde(default)]
+    pub unreadable: Vec<i64>,
     /// Events that are left alone, because their delivery is pending or being sent.
     pub open: Vec<i64>,
     /// Events that are left alone, because it has not reached them yet.
@@ -121,6 +135,7 @@ impl SubscriptionBatch {
             queued: Vec::new(),
             ignored_filter: Vec::new(),
             filtered_out: Vec::new(),
+            unreadable: Vec::new(),
             open: Vec::new(),
             not_reached: Vec::new(),
             deliveries: Vec::new(),
@@ -178,6 +193,9 @@ pub struct ReplayTotals {
     pub ignored_filter: u32,
     /// Events that a filter excludes.
     pub filtered_out: u32,
+    /// How many of those might match, but have a body that the filter cannot read.
+    #[serde(default)]
+    pub unreadable: u32,
     /// Events whose delivery is already pending or being sent.
     pub open: u32,
     /// Events that a subscription has not reached yet.
@@ -195,8 +213,20 @@ impl ReplayTotals {
         add(&mut self.queued, |result| &result.queued);
         add(&mut self.ignored_filter, |result| &result.ignored_filter);
         add(&mut self.filtered_out, |result| &result.filtered_out);
+        add(&mut self.unreadable, |result| &result.unreadable);
         add(&mut self.open, |result| &result.open);
         add(&mut self.not_reached, |result| &result.not_reached);
+    }
+
+    /// What follows the number of events that a filter leaves out, such as ` (2 because it cannot
+    /// read the body)`. Empty if it can read all of them.
+    pub fn unreadable_remark(&self) -> String {
+        if self.unreadable == 0 {
+            return String::new();
+        }
+
+        let count = grouped(self.unreadable.into());
+        format!(" ({count} because it cannot read the body)")
     }
 
     /// A sentence about the events that need no replay, if there are any.

@@ -133,7 +133,10 @@ text_enum! {
         Cancelled = "cancelled",
         /// A newer event has replaced at least one, with `debounce`.
         Replaced = "replaced",
-        /// Any of `failed`, `pending` and `cancelled`.
+        /// A subscription's filter could not read the body, and nobody has sent or dismissed the
+        /// event since.
+        Unreadable = "unreadable",
+        /// Any of `failed`, `pending`, `cancelled` and `unreadable`.
         Undelivered = "undelivered",
         /// The event has no deliveries.
         None = "none",
@@ -219,6 +222,10 @@ pub struct DeliverySummary {
     pub replaced: i64,
     /// The sequence of that newer event. If there are several, the lowest.
     pub replaced_by: Option<i64>,
+    /// Number of subscriptions whose filter could not read the body, and for which nobody has sent
+    /// or dismissed the event since.
+    #[serde(default)]
+    pub unreadable: i64,
     /// Name of the subscription that has not received the event. If there are several, a failed one
     /// comes first.
     pub subscription: Option<String>,
@@ -236,9 +243,14 @@ pub struct DeliverySummary {
 }
 
 impl DeliverySummary {
-    /// The number of deliveries in any state.
+    /// The number of deliveries in any state, and of subscriptions that may still need one.
     pub fn total(&self) -> i64 {
-        self.delivered + self.failed + self.pending + self.cancelled + self.replaced
+        self.delivered
+            + self.failed
+            + self.pending
+            + self.cancelled
+            + self.replaced
+            + self.unreadable
     }
 
     /// Whether a user has cancelled the event for a subscription.
@@ -249,7 +261,7 @@ impl DeliverySummary {
     /// Whether a subscription should have received the event but hasn't. Events that a filter or
     /// script excluded, or that a newer event replaced, don't count.
     pub fn is_undelivered(&self) -> bool {
-        self.failed > 0 || self.pending > 0 || self.is_cancelled()
+        self.failed > 0 || self.pending > 0 || self.unreadable > 0 || self.is_cancelled()
     }
 
     /// Names the subscription that hasn't received the event: `billing`, or
@@ -268,6 +280,7 @@ impl DeliverySummary {
             EventState::Delivered => self.delivered > 0 && !self.is_undelivered(),
             EventState::Cancelled => self.is_cancelled(),
             EventState::Replaced => self.replaced > 0,
+            EventState::Unreadable => self.unreadable > 0,
             EventState::Undelivered => self.is_undelivered(),
             EventState::Failed => self.failed > 0,
             EventState::Pending => self.pending > 0,
@@ -340,6 +353,9 @@ pub struct ExcludedSubscription {
     /// The condition that the event fails, such as `body.amount: {"$gte":1000}`, or why its body
     /// cannot be read.
     pub condition: String,
+    /// Whether the event might match, but the filter cannot read its body.
+    #[serde(default)]
+    pub unreadable: bool,
 }
 
 /// A request header. Credentials are masked.

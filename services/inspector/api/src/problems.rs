@@ -1,6 +1,7 @@
 //! What is wrong with a source, a subscription or the relay (ADR 47). The inspector decides that;
 //! pages and commands only show it.
 
+use crate::bulk_replay::EventRange;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::{Timestamp, text_enum};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -168,6 +169,9 @@ text_enum! {
         /// Deliveries were given up. Ends when they are retried, cancelled or expired. While others
         /// are being retried, it is part of `failing` or `retrying`.
         FailedDeliveries = "failed_deliveries",
+        /// Events were not sent, because the filter needs their bodies and cannot read them. Ends
+        /// when they are replayed, dismissed or erased.
+        UnreadableEvents = "unreadable_events",
         /// An event has waited 15 minutes for its first attempt. Ends when the subscription catches up.
         Lagging = "lagging",
         /// Events wait, and no push-worker runs. Ends when one starts.
@@ -248,6 +252,9 @@ pub struct NextStep {
     pub rejected_id: Option<i64>,
     /// The id with which the problem can be dismissed.
     pub occurrence_id: Option<Uuid>,
+    /// For `unreadable_events`, the numbers of the first and the last of them. Dismissing the
+    /// problem covers no later event.
+    pub events: Option<EventRange>,
 }
 
 text_enum! {

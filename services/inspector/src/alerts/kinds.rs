@@ -113,6 +113,14 @@ pub fn describe(kind: ProblemKind) -> KindDescription {
                      receiver never gets those events.",
             end: "They are retried, cancelled or expired.",
         },
+        ProblemKind::UnreadableEvents => KindDescription {
+            alerting: Alerting::After(Duration::ZERO),
+            sentence: "Events were not sent, because the filter cannot read their bodies.",
+            advice: "Run `hooksctl subscriptions show`, which prints the commands that list, send \
+                     and dismiss them. Look at them before you send them, because they may be \
+                     meant for another receiver. Retention keeps them meanwhile.",
+            end: "They are replayed, dismissed or erased.",
+        },
         ProblemKind::Lagging => KindDescription {
             alerting: Alerting::Separately(Duration::ZERO),
             sentence: "An event has waited 15 minutes for its first attempt.",

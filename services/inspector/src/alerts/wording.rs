@@ -158,6 +158,9 @@ fn repair_sentence(incident: &Incident) -> String {
         ProblemKind::FailedDeliveries => {
             format!("Subscription {name} has no given-up deliveries any more.")
         }
+        ProblemKind::UnreadableEvents => {
+            format!("No unreadable events are kept for subscription {name} any more.")
+        }
         ProblemKind::Retrying => {
             format!("The deliveries to subscription {name} no longer keep failing.")
         }

@@ -196,6 +196,9 @@ fn phrase(event: &AuditEvent) -> String {
         AuditAction::ProblemDismiss if detail(event, "service").is_string() => {
             "dismissed the warning about a stopped service"
         }
+        AuditAction::ProblemDismiss if detail(event, "last").is_number() => {
+            "dismissed unreadable events of"
+        }
         AuditAction::ProblemDismiss => "dismissed the warning about missing webhooks",
         AuditAction::SourceAcceptSecret => "allowed a new secret for",
         AuditAction::SourceShowSecret => "showed the secret of",

@@ -407,7 +407,7 @@ fn select(filter: &EventFilter, recipients: &[Recipient], hits: &[SearchHit], la
             let candidates = recipients.iter().map(|recipient| ReplayCandidate {
                 sequence: hit.row.sequence,
                 received_at: hit.row.received_at,
-                is_match: recipient.accepts(&document),
+                decision: recipient.decide(&document),
                 key_hash: recipient.key_hash_of(&document),
             });
             events.push(SelectedEvent {

@@ -1,8 +1,8 @@
 //! The one place that decides what is wrong with a source, a subscription or the relay (ADR 47).
 //!
-//! `store` reads the facts, and the rules in `relay`, `source`, `subscription`, `failures` and
-//! `missing` turn them into [`Assessment`]s. Pages and the API use [`Problems`], and alerts use
-//! [`Survey`].
+//! `store` reads the facts, and the rules in `relay`, `source`, `subscription`, `failures`,
+//! `unreadable` and `missing` turn them into [`Assessment`]s. Pages and the API use [`Problems`],
+//! and alerts use [`Survey`].
 
 pub mod draft;
 pub mod failures;
@@ -12,6 +12,7 @@ pub mod resend;
 pub mod source;
 pub mod store;
 mod subscription;
+pub mod unreadable;
 
 pub use draft::{Assessment, Presence};
 pub use subscription::BRIEF_FAILURE;
@@ -190,7 +191,7 @@ async fn read_relay(db: &Connection, visible: Option<&[String]>) -> Result<Relay
 /// Dismisses the problem whose `occurrence_id` is in the request's path, and records that in the
 /// audit log.
 pub(crate) async fn dismiss(context: &RequestContext) -> Result<(), Error> {
-    if dismiss_service(context).await? {
+    if dismiss_service(context).await? || unreadable::dismiss(context).await? {
         return Ok(());
     }
     missing::dismiss(context).await
@@ -261,6 +262,7 @@ impl Examiner<'_> {
         let mut assessments = self.relay().await?;
         assessments.extend(self.sources(sources).await?);
         assessments.extend(self.subscriptions(subscriptions));
+        assessments.extend(unreadable::examine(self.db, subscriptions).await?);
         Ok(assessments)
     }
 

@@ -207,7 +207,7 @@ pub(crate) async fn try_filter(
         let document = Document::event(&filter_input(&event));
         let is_match = count_event(&mut dry_run.preview, &applied, &event, &document);
         if let Some(lenient) = &lenient {
-            match (is_match, lenient.matches(&document)) {
+            match (is_match, lenient.decide(&document).is_match()) {
                 (false, true) => dry_run.lacking_field += 1,
                 (true, false) => dry_run.loses_with_not = true,
                 _ => {}
@@ -288,7 +288,8 @@ pub(crate) async fn newest_matching(
         DEFAULT_EVENTS,
         Vec::new(),
         move |matches, event| {
-            if filter.matches(&Document::event(&filter_input(&event))) {
+            let document = Document::event(&filter_input(&event));
+            if filter.decide(&document).is_match() {
                 matches.push(event);
             }
 

@@ -158,7 +158,7 @@ impl KeyCounter {
     fn add(&mut self, event: &Event) {
         let document = Document::event(&filter_input(event));
         if let Some(filter) = &self.filter
-            && !filter.matches(&document)
+            && !filter.decide(&document).is_match()
         {
             return;
         }

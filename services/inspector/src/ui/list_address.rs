@@ -71,20 +71,23 @@ pub enum Tab {
     Waiting,
     Delivered,
     Cancelled,
-    /// The events of Failures, Waiting and Cancelled together. It is not in the tab bar, but other
-    /// pages link to it.
+    /// The events that a filter could not read. Only their problem links to it.
+    Unreadable,
+    /// The events of Failures, Waiting, Cancelled and Unreadable together. It is not in the tab bar,
+    /// but other pages link to it.
     Undelivered,
     /// The events without any delivery. It can only be reached by typing its URL.
     WithoutDeliveries,
 }
 
 impl Tab {
-    const VARIANTS: [Self; 7] = [
+    const VARIANTS: [Self; 8] = [
         Self::All,
         Self::Failures,
         Self::Waiting,
         Self::Delivered,
         Self::Cancelled,
+        Self::Unreadable,
         Self::Undelivered,
         Self::WithoutDeliveries,
     ];
@@ -97,6 +100,7 @@ impl Tab {
             Self::Waiting => ("Waiting", Some("waiting")),
             Self::Delivered => ("Delivered", Some("delivered")),
             Self::Cancelled => ("Cancelled", Some("cancelled")),
+            Self::Unreadable => ("Unreadable", Some("unreadable")),
             Self::Undelivered => ("Undelivered", Some("undelivered")),
             Self::WithoutDeliveries => ("Without deliveries", Some("none")),
         }

@@ -237,6 +237,13 @@ pub struct MatchingEvent {
     pub key_hash: Option<Uuid>,
 }
 
+/// An event that gets no delivery, because the filter needs its body, which is broken.
+#[derive(Debug, Clone, Copy)]
+pub struct UnreadableEvent {
+    pub sequence: i64,
+    pub received_at: OffsetDateTime,
+}
+
 /// A request to move a subscription's cursor past the events to which its filter was applied.
 #[derive(Debug)]
 pub struct CursorMove<'a> {
@@ -249,6 +256,7 @@ pub struct CursorMove<'a> {
     /// Whether the filter has reached the newest event of the source.
     pub is_caught_up: bool,
     pub matching: &'a [MatchingEvent],
+    pub unreadable: &'a [UnreadableEvent],
 }
 
 /// A cursor that was moved.
@@ -265,9 +273,11 @@ pub struct MovedCursor {
     pub replaced: Option<i64>,
 }
 
-/// Creates the deliveries of matching events, and returns the cursors that it has moved. Skips a
-/// subscription if its cursor row is locked, or if its cursor, filter or state has changed. Skips
-/// all subscriptions if the log no longer has the `log_version` from which the events were read.
+/// Creates the deliveries of matching events, records the unreadable ones, and returns the cursors
+/// that it has moved.
+///
+/// Skips a subscription if its cursor row is locked, or if its cursor, filter or state has changed.
+/// Skips all of them if the log no longer has the `log_version` from which the events were read.
 pub async fn store_matches(
     connection: &Connection,
     protocol: i32,
@@ -276,10 +286,16 @@ pub async fn store_matches(
 ) -> Result<Vec<MovedCursor>, Error> {
     let mut matches = Vec::new();
     let mut match_subscription_ids = Vec::new();
+    let mut unreadable = Vec::new();
+    let mut unreadable_subscription_ids = Vec::new();
     for cursor_move in moves {
         for event in cursor_move.matching {
             matches.push(event);
             match_subscription_ids.push(cursor_move.subscription);
+        }
+        for event in cursor_move.unreadable {
+            unreadable.push(event);
+            unreadable_subscription_ids.push(cursor_move.subscription);
         }
     }
 
@@ -297,6 +313,9 @@ pub async fn store_matches(
             match_sequences: column(&matches, |event| event.sequence),
             match_received_at: column(&matches, |event| event.received_at),
             match_key_hashes: column(&matches, |event| event.key_hash),
+            unreadable_subscription_ids,
+            unreadable_sequences: column(&unreadable, |event| event.sequence),
+            unreadable_received_at: column(&unreadable, |event| event.received_at),
         }))
         .await
 }

@@ -36,7 +36,8 @@ pub use claimed::{ClaimedDelivery, EventKey};
 pub use events::{FetchedEvent, fetch_events, find_erased};
 pub use filters::{
     CandidateEvent, CursorMove, EventPage, FilteredSubscription, MatchingEvent, MovedCursor,
-    PageLimit, has_filters, list_filtered_subscriptions, load_filters, next_events, store_matches,
+    PageLimit, UnreadableEvent, has_filters, list_filtered_subscriptions, load_filters,
+    next_events, store_matches,
 };
 pub use health::{
     FailingSubscription, HealthSummary, LastFailure, list_longest_failing,

@@ -1,6 +1,7 @@
 -- Moves cursors past the events to which the worker has applied the subscriptions' filters, and
 -- creates deliveries for the events that matched. The deliveries are due at once, or after the
--- `debounce` period. Locks the cursor rows, and skips subscriptions whose row is already locked.
+-- `debounce` period. Also records the events whose body a filter needed and could not read. Locks
+-- the cursor rows, and skips subscriptions whose row is already locked.
 --
 -- Changes nothing for a subscription whose cursor or filter has changed since the worker read them.
 -- So only one decision about each event counts, made by the filter that applies when the cursor
@@ -146,8 +147,31 @@ moved_cursor as (
         select subscription_id, max(sequence) as sequence from matching group by subscription_id
     ) last_match on last_match.subscription_id = locked.subscription_id
     where cursor_row.subscription_id = locked.subscription_id
-    returning cursor_row.subscription_id, locked.name, cursor_row.cursor,
+    returning cursor_row.subscription_id, locked.name, cursor_row.source, cursor_row.cursor,
         overflow.sequence is not null as is_full
+),
+
+-- Records the unreadable events that the cursors have passed, unless one was erased since the
+-- worker read it, or a replay has already sent it. `offset 0` keeps both checks single look-ups.
+recorded_unreadable as (
+    insert into hooks_relay.unreadable_events (subscription_id, source, sequence, received_at)
+    select event.subscription_id, moved_cursor.source, event.sequence, event.received_at
+    from unnest(
+        $unreadable_subscription_ids::text[], $unreadable_sequences::bigint[],
+        $unreadable_received_at::timestamptz[]
+    ) as event (subscription_id, sequence, received_at)
+    join moved_cursor on moved_cursor.subscription_id = event.subscription_id
+    where event.sequence <= moved_cursor.cursor
+        and not exists (
+            select from hooks_relay.erased_events erased
+            where erased.source = moved_cursor.source and erased.sequence = event.sequence
+            offset 0)
+        and not exists (
+            select from hooks_relay.deliveries delivery
+            where delivery.subscription_id = moved_cursor.subscription_id
+                and delivery.source = moved_cursor.source and delivery.sequence = event.sequence
+            offset 0)
+    on conflict do nothing
 )
 
 select subscription_id, name, cursor, is_full, replaced

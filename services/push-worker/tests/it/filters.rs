@@ -52,6 +52,59 @@ async fn only_matching_events_get_a_delivery() {
 }
 
 #[tokio::test]
+async fn unreadable_events_are_recorded_only_as_far_as_the_cursor_moves() {
+    let rig = Rig::new().await;
+    let connection = rig.connection().await;
+    let id = subscribe(&rig, "one", "http://127.0.0.1:9/", json!("n=1")).await;
+    rig.events(1_004).await;
+    let erased = "insert into erased_events (source, sequence, day) values ($1, 2, current_date)";
+    rig.db.execute(erased, &[&SOURCE]).await;
+    let waiting = store::list_filtered_subscriptions(&connection, PROTOCOL_VERSION, &[], &[])
+        .await
+        .expect("subscriptions");
+
+    // The subscription has room for all matches but the last.
+    let received_at = time::OffsetDateTime::now_utc();
+    let matching = Vec::from_iter((3..=1_003).map(|sequence| store::MatchingEvent {
+        sequence,
+        received_at,
+        key_hash: None,
+    }));
+    let unreadable = [1, 2, 1_004].map(|sequence| store::UnreadableEvent {
+        sequence,
+        received_at,
+    });
+    let recorded_from = async |old_cursor| {
+        let moves = [CursorMove {
+            subscription: &id,
+            filter_id: waiting[0].filter_id,
+            old_cursor,
+            new_cursor: 1_004,
+            is_caught_up: true,
+            matching: &matching,
+            unreadable: &unreadable,
+        }];
+        store::store_matches(
+            &connection,
+            PROTOCOL_VERSION,
+            waiting[0].log_version,
+            &moves,
+        )
+        .await
+        .expect("a response");
+
+        let recorded = "select array(select sequence from unreadable_events)";
+        rig.db.query_one(recorded, &[]).await.get::<_, Vec<i64>>(0)
+    };
+
+    assert!(
+        recorded_from(7).await.is_empty(),
+        "the cursor was elsewhere"
+    );
+    assert_eq!(recorded_from(0).await, [1]);
+}
+
+#[tokio::test]
 async fn events_are_not_passed_under_another_filter_cursor_or_state() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
@@ -82,6 +135,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
             new_cursor: 2,
             is_caught_up: true,
             matching,
+            unreadable: &[],
         };
         store::store_matches(&connection, protocol, log_version, &[passing])
             .await

@@ -103,6 +103,7 @@ impl Meter {
             new_cursor,
             is_caught_up: true,
             matching: &matching,
+            unreadable: &[],
         };
         let passed =
             store::store_matches(&self.filtering, PROTOCOL_VERSION, log_version, &[passing])

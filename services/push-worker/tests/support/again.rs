@@ -51,7 +51,7 @@ pub async fn replay(
             ReplayCandidate {
                 sequence,
                 received_at: event.received_at,
-                is_match: recipient.accepts(&document),
+                decision: recipient.decide(&document),
                 key_hash: recipient.key_hash_of(&document),
             }
         };

@@ -118,6 +118,7 @@ impl KeyedSubscription {
             new_cursor: page.last,
             is_caught_up: false,
             matching,
+            unreadable: &[],
         };
         store::store_matches(&self.worker, PROTOCOL_VERSION, log_version, &[passing])
             .await

@@ -1,6 +1,6 @@
 //! Filters on whole events: their members, the formats of bodies, batches and explanations.
 
-use crate::{Document, EventParts, Filter};
+use crate::{Decision, Document, DocumentIndex, EventParts, Filter, UnreadableBody};
 use bytes::Bytes;
 
 fn event(headers: &[(&str, &str)], body: impl Into<Bytes>) -> Document {
@@ -114,6 +114,8 @@ fn only_bodies_that_claim_to_be_json_can_be_broken() {
         (JSON, "hello", true),
         (none, "{hello}", true),
         (FORM, &too_many, true),
+        (FORM, r#"{"a": NaN}"#, true),
+        (FORM, r#"[{"a": NaN}]"#, true),
         (JSON, "", false),
         (none, "hello", false),
         (none, "", false),
@@ -366,6 +368,74 @@ fn batch(event_type: Option<&str>, body: &'static str) -> Document {
         headers: &[],
         body: body.into(),
     })
+}
+
+#[test]
+fn filter_is_undecided_only_if_the_broken_body_would_decide() {
+    use Decision::{Excluded, Match};
+    const UNREADABLE: Decision = Decision::Unreadable(UnreadableBody::BrokenJson);
+
+    for (event_type, filter, expected) in [
+        (Some("a"), "n>=1", UNREADABLE),
+        (Some("a"), "!n?", UNREADABLE),
+        (Some("a"), "type=a n=1", UNREADABLE),
+        (Some("a"), "n=1 type=b", Excluded),
+        (Some("a"), "type=a", Match),
+        (Some("a, b"), "type=b n=1", UNREADABLE),
+        (Some("a"), r#"{"$not": {"body": {"n": 2}}}"#, UNREADABLE),
+        (
+            Some("a"),
+            r#"{"$not": {"body": {"n": 2}, "type": "b"}}"#,
+            Match,
+        ),
+        (
+            Some("a"),
+            r#"{"$or": [{"body": {"n": 2}}, {"type": "a"}]}"#,
+            Match,
+        ),
+        (
+            Some("a"),
+            r#"{"$or": [{"body": {"n": 2}}, {"type": "b"}]}"#,
+            UNREADABLE,
+        ),
+        (Some("a"), r#"{"body": {"$exist": false}}"#, Match),
+        (Some("a"), r#"{"body": {"$exist": true}}"#, UNREADABLE),
+        // The type may be in the body.
+        (None, "type=a", UNREADABLE),
+        (None, "type=a n=1", UNREADABLE),
+        (None, "type=a method=PUT", Excluded),
+        (None, "method=POST", Match),
+    ] {
+        let document = || batch(event_type, r#"{"n": 1, "score": NaN}"#);
+        let filter = Filter::read(filter).expect(filter);
+
+        assert_eq!(filter.decide(&document()), expected, "{filter}");
+
+        let is_undecided = filter.explain(&document()).map(|why| why.is_undecided());
+        let expected_explanation = (!expected.is_match()).then(|| expected.is_unreadable());
+        assert_eq!(is_undecided, expected_explanation, "{filter}");
+
+        let candidates = DocumentIndex::default().candidates(&filter, [document()].iter());
+        assert!(expected == Excluded || candidates == [0], "{filter}");
+    }
+}
+
+#[test]
+fn body_of_another_format_is_missing() {
+    let filter = Filter::read("n=1").expect("a filter");
+    assert_eq!(filter.decide(&batch(None, "<n>1</n>")), Decision::Excluded);
+}
+
+#[test]
+fn body_is_not_parsed_if_the_type_decides() {
+    let documents = [batch(Some("a"), "{")];
+    let filter = Filter::read("type=b n=1").expect("a filter");
+
+    let candidates = DocumentIndex::default().candidates(&filter, documents.iter());
+
+    assert!(candidates.is_empty());
+    assert_eq!(filter.decide(&documents[0]), Decision::Excluded);
+    assert_eq!(documents[0].unreadable(), None);
 }
 
 #[test]

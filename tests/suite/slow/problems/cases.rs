@@ -296,6 +296,14 @@ pub const INDEPENDENT: &[Case] = &[
         ..ALERTING
     },
     Case {
+        kind: "unreadable_events",
+        cause: &[Subscribe("--where customer=cus_fine"), StoreBroken],
+        repair: &[Run(
+            "replay NAME --subscription NAME --state unreadable --ignore-filter --yes",
+        )],
+        ..ALERTING
+    },
+    Case {
         kind: "no_matches",
         cause: &[
             Subscribe("--where customer=cus_fine"),

@@ -59,6 +59,9 @@ pub(crate) async fn find(
         return Ok(DeliveryLookup::Deliveries(deliveries));
     }
 
+    // An event that might match needs attention more than one that doesn't.
+    excluded.sort_by_key(|one| !one.unreadable);
+
     // Split the selected subscriptions into those whose filter excludes the event, and the others.
     excluded.retain(|one| is_selected(&one.subscription_id, &one.subscription_name));
     let mut others = inspector.subscriptions(Some(&event.source)).await?;
@@ -88,8 +91,13 @@ fn explain_missing(
         None => format!("{event} has no deliveries"),
     };
     for one in excluded.iter().take(MAX_QUOTED_FILTERS) {
+        let result = if one.unreadable {
+            "cannot tell whether it matches, because"
+        } else {
+            "leaves it out:"
+        };
         message += &format!(
-            "\n  The filter of {} leaves it out: {}",
+            "\n  The filter of {} {result} {}",
             printable(&one.subscription_name),
             printable(&one.condition)
         );

@@ -47,7 +47,7 @@ pub struct Args {
     /// Show every check
     #[arg(long, short = 'v')]
     verbose: bool,
-    /// Dismiss a warning, by the id that `status` shows
+    /// Dismiss a warning, by the id that its advice shows
     #[arg(long, value_name = "ID")]
     dismiss: Option<uuid::Uuid>,
 }

@@ -150,6 +150,7 @@ impl<'a> SubscriptionReplay<'a> {
         if global.json {
             return self.results.print_json(json!({
                 "filtered_out": totals.filtered_out,
+                "unreadable": totals.unreadable,
                 "ignored_filter": totals.ignored_filter,
                 "open": totals.open,
                 "not_reached": totals.not_reached,
@@ -158,7 +159,10 @@ impl<'a> SubscriptionReplay<'a> {
 
         if totals.filtered_out > 0 {
             let excluded = plan::describe_event_count(totals.filtered_out.into());
-            note(&format!("A subscription's filter left out {excluded}."));
+            let remark = totals.unreadable_remark();
+            note(&format!(
+                "A subscription's filter left out {excluded}{remark}."
+            ));
         }
         if let Some(text) = totals.left_alone() {
             note(&text);

@@ -37,6 +37,7 @@ impl ReplayPlan {
             "count": self.events.count(),
             "events": self.events.to_string(),
             "filtered_out": self.totals.filtered_out,
+            "unreadable": self.totals.unreadable,
             "ignored_filter": self.totals.ignored_filter,
             "open": self.totals.open,
             "not_reached": self.totals.not_reached,
@@ -95,8 +96,9 @@ impl ReplayPlan {
 
         if self.totals.filtered_out > 0 {
             text += &format!(
-                "\nA subscription's filter leaves out {}.",
-                describe_event_count(self.totals.filtered_out.into())
+                "\nA subscription's filter leaves out {}{}.",
+                describe_event_count(self.totals.filtered_out.into()),
+                self.totals.unreadable_remark()
             );
         }
         if self.totals.ignored_filter > 0 {

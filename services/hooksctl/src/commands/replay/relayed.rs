@@ -12,6 +12,7 @@ use crate::output::fields::warn_about;
 use crate::output::{hooksctl, note, printable, quoted, role, with_commands};
 use crate::ranges::Ranges;
 use anyhow::Result;
+use hooks_inspector_api::bulk_replay::ReplayTotals;
 use hooks_inspector_api::events::{ReplayTargets, SearchQuery};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::Debounce;
@@ -109,7 +110,7 @@ async fn explain_empty_plan(
     let error = match plan.totals.filtered_out {
         0 if args.has_search() => nothing_found(source, args.search.as_deref()),
         0 => CommandError::not_found(scope.empty_message(source, filter)),
-        count => all_filtered_out(count.into(), args),
+        _ => all_filtered_out(&plan.totals, args),
     };
     Err(error.into())
 }
@@ -184,10 +185,11 @@ fn keeps_old_signatures(subscription: &Subscription) -> bool {
         && subscription.renews_signatures != Some(true)
 }
 
-fn all_filtered_out(count: i64, args: &Args) -> CommandError {
+fn all_filtered_out(totals: &ReplayTotals, args: &Args) -> CommandError {
     let mut message = format!(
-        "nothing was sent: the filter left out {}",
-        plan::describe_event_count(count)
+        "nothing was sent: the filter left out {}{}",
+        plan::describe_event_count(totals.filtered_out.into()),
+        totals.unreadable_remark()
     );
     if role::may_be_admin() {
         message += if args.subscription == ["all"] {

@@ -14,6 +14,7 @@ use hooks_core::event::delivery::DeliveryId;
 use hooks_core::event::ids;
 use hooks_core::timing::day::Day;
 use hooks_core::{FieldError, query};
+use hooks_filter::Decision;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::bulk_replay::{
     BatchResults, BulkReplay, BusySubscription, ReplayedEvents, SubscriptionBatch,
@@ -32,8 +33,8 @@ pub struct ReplayCandidate {
     pub sequence: i64,
     /// When the event was received.
     pub received_at: OffsetDateTime,
-    /// Whether the filter matches.
-    pub is_match: bool,
+    /// What the filter makes of it.
+    pub decision: Decision,
     /// The hash of its ordering key, if it has one.
     pub key_hash: Option<Uuid>,
 }
@@ -172,7 +173,10 @@ async fn queue_events(
     let new_ids: Vec<_> = events.iter().map(|_| ids::delivery_id(now)).collect();
     let sequences: Vec<_> = events.iter().map(|event| event.sequence).collect();
     let received_ats: Vec<_> = events.iter().map(|event| event.received_at).collect();
-    let matches: Vec<_> = events.iter().map(|event| event.is_match).collect();
+    let matches: Vec<_> = events
+        .iter()
+        .map(|event| event.decision.is_match())
+        .collect();
     let key_hashes: Vec<_> = events.iter().map(|event| event.key_hash).collect();
 
     let query = query!(REPLAY_EVENT {
@@ -247,19 +251,23 @@ async fn classify_events(
             continue;
         };
 
+        let is_match = event.decision.is_match();
         let was_ahead = reached.is_some_and(|reached| event.sequence > reached);
         // When the cursor reaches an event, it is sent only if the filter matches.
-        let is_sent_anyway = event.is_match && (status.is_ahead || was_ahead);
+        let is_sent_anyway = is_match && (status.is_ahead || was_ahead);
 
-        if !event.is_match && !request.ignore_filter {
+        if !is_match && !request.ignore_filter {
             result.filtered_out.push(event.sequence);
+            if event.decision.is_unreadable() {
+                result.unreadable.push(event.sequence);
+            }
         } else if status.is_open {
             result.open.push(event.sequence);
         } else if is_sent_anyway {
             result.not_reached.push(event.sequence);
         } else {
             result.queued.push(event.sequence);
-            if !event.is_match {
+            if !is_match {
                 result.ignored_filter.push(event.sequence);
             }
         }

@@ -26,6 +26,7 @@ pub mod store;
 pub mod subscriptions;
 pub mod test_requests;
 mod transaction;
+pub mod unreadable;
 
 pub use checks::SettingsContext;
 pub use error::OperatorError;

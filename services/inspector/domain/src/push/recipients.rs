@@ -9,7 +9,7 @@ use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::body_memory;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::query;
-use hooks_filter::{Document, Filter};
+use hooks_filter::{Decision, Document, Filter};
 use hooks_push_api::{KeyRule, OrderingKey};
 use serde_json::Value;
 use uuid::Uuid;
@@ -53,12 +53,13 @@ impl Recipient {
         self.filter.is_some() || self.ordering_key.is_some()
     }
 
-    /// Whether the subscription's filter matches a parsed event. True if there is no filter.
-    pub fn accepts(&self, document: &Document) -> bool {
+    /// Applies the subscription's filter to a parsed event. Without a filter, every event matches,
+    /// and an invalid filter excludes all.
+    pub fn decide(&self, document: &Document) -> Decision {
         let Some(filter) = &self.filter else {
-            return true;
+            return Decision::Match;
         };
-        Filter::try_from(filter).is_ok_and(|filter| filter.matches(document))
+        Filter::try_from(filter).map_or(Decision::Excluded, |filter| filter.decide(document))
     }
 
     /// The rule that gives the subscription's deliveries their ordering keys, if they have any.
@@ -105,7 +106,8 @@ impl Recipient {
         // Parsing a large body takes a while, which must not hold up other requests.
         let recipient = self.clone();
         let task = tokio::task::spawn_blocking(move || {
-            recipient.accepts(&Document::event(&filter_input(&event)))
+            let document = Document::event(&filter_input(&event));
+            recipient.decide(&document).is_match()
         });
         Ok(task.await.expect("filters do not panic"))
     }

@@ -15,6 +15,7 @@ pub const IGNORE_FILTER_NEEDS_ADMIN: &str = "ignoring a filter requires an admin
 /// The error for an operator who cancels events that have no delivery yet.
 pub const SKIP_BACKLOG_NEEDS_ADMIN: &str =
     "skipping a backlog requires an administrator; set `until` to cancel only existing deliveries";
+const DISMISS_NEEDS_ADMIN: &str = "dismissing events requires an administrator";
 const RESUME_NEEDS_ADMIN: &str =
     "an administrator has paused this subscription, so resuming it requires an administrator";
 const OTHER_SOURCE_NEEDS_ADMIN: &str =
@@ -29,6 +30,7 @@ pub(super) enum OperatorAction<'a> {
     Deliveries(Option<&'a str>),
     IgnoreFilter,
     SkipBacklog,
+    DismissUnreadable,
 }
 
 /// An actor's role, and the state of the subscription that decides what the role allows.
@@ -47,6 +49,7 @@ impl Rights {
         match action {
             OperatorAction::IgnoreFilter => Some(IGNORE_FILTER_NEEDS_ADMIN),
             OperatorAction::SkipBacklog => Some(SKIP_BACKLOG_NEEDS_ADMIN),
+            OperatorAction::DismissUnreadable => Some(DISMISS_NEEDS_ADMIN),
             OperatorAction::PauseOrResume if self.paused_by_admin => Some(RESUME_NEEDS_ADMIN),
             OperatorAction::Deliveries(source) if source != Some(self.source.as_str()) => {
                 Some(OTHER_SOURCE_NEEDS_ADMIN)

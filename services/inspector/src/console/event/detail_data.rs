@@ -14,7 +14,7 @@ use crate::{audit, sources};
 use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_filter::Exclusion;
+use hooks_filter::{Exclusion, UnreadableBody};
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_inspector_api::sources::Listener;
@@ -44,6 +44,8 @@ pub struct EventData {
     pub pending_subscriptions: Vec<(Subscription, StatusDetails)>,
     /// Subscriptions that skipped the event, because it was in a backlog that was cancelled.
     pub skipping_subscriptions: Vec<Subscription>,
+    /// Subscriptions that have no delivery and whose current filter needs the body, which is broken.
+    pub unreadable_for: Vec<(Subscription, UnreadableBody)>,
     /// Subscriptions that have no delivery and whose current filter excludes the event, each with
     /// the condition that excludes it.
     pub exclusions: Vec<(Subscription, Exclusion)>,
@@ -84,6 +86,7 @@ impl EventData {
         let skipping_ids =
             push::store::deliveries::skipped_by(&db, &subscriptions, sequence).await?;
         let mut skipping_subscriptions = Vec::new();
+        let mut unreadable_for = Vec::new();
         let mut exclusions = Vec::new();
         let mut lagging_subscriptions = Vec::new();
         for subscription in &subscriptions {
@@ -95,7 +98,12 @@ impl EventData {
             }
 
             if let Some(exclusion) = exclusion_by_id.remove(&subscription.id) {
-                exclusions.push((subscription.clone(), exclusion));
+                match exclusion.unreadable {
+                    Some(reason) if reason.is_broken() => {
+                        unreadable_for.push((subscription.clone(), reason));
+                    }
+                    _ => exclusions.push((subscription.clone(), exclusion)),
+                }
             } else if subscription.cursor < sequence {
                 lagging_subscriptions.push(subscription.clone());
             } else if skipping_ids.contains(&subscription.id) {
@@ -113,6 +121,7 @@ impl EventData {
             deliveries,
             pending_subscriptions,
             skipping_subscriptions,
+            unreadable_for,
             exclusions,
             subscriptions,
             excluding_ids,

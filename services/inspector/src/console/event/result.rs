@@ -19,7 +19,7 @@ use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, prose, took};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
-use hooks_filter::Exclusion;
+use hooks_filter::{Exclusion, UnreadableBody};
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::SubscriptionState;
@@ -145,6 +145,12 @@ fn subscription_cards(
             MissingReason::Skipped(subscription),
         ));
     }
+    for (subscription, reason) in &data.unreadable_for {
+        cards.push((
+            rank(&subscription.id, 1),
+            MissingReason::Unreadable(subscription, *reason),
+        ));
+    }
     cards.sort_by_key(|(rank, _)| *rank);
 
     let cards = cards
@@ -157,6 +163,9 @@ fn subscription_cards(
                 pending_card(context, subscription, status)
             }
             MissingReason::Skipped(subscription) => skipped_card(context, data, subscription),
+            MissingReason::Unreadable(subscription, reason) => {
+                unreadable_card(context, data, subscription, reason)
+            }
         });
     cards.collect()
 }
@@ -166,6 +175,7 @@ enum MissingReason<'a> {
     Delivery(&'a DeliveryDetail),
     Backlog(&'a Subscription, &'a StatusDetails),
     Skipped(&'a Subscription),
+    Unreadable(&'a Subscription, UnreadableBody),
 }
 
 /// The card of a delivery. If a user has cancelled it, the card offers a replay.
@@ -245,6 +255,30 @@ fn skipped_card(
     ))
 }
 
+fn unreadable_card(
+    context: &RequestContext,
+    data: &EventData,
+    subscription: &Subscription,
+    reason: UnreadableBody,
+) -> ResultCard {
+    let title = html! { "Not sent to " (subscription_link(subscription)) };
+    let text = html! {
+        "Its filter cannot read the body: " (reason) ". "
+        "If this receiver may have the event, an administrator can replay it and ignore the filter."
+    };
+
+    let button =
+        html! { @if context.caller.is_admin() { (replay_plan_link(data, &subscription.id)) } };
+    ResultCard::new(Tone::Warning, title, text).with_buttons(button)
+}
+
+/// The button for the page that asks before the event is replayed to a subscription.
+fn replay_plan_link(data: &EventData, id: &SubscriptionId) -> Markup {
+    let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
+    let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
+    confirm::link(&plan, "Replay", "button")
+}
+
 /// The button that sends a cancelled event after all, if the subscription would still accept it.
 fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId) -> Markup {
     let subscription = data
@@ -261,9 +295,7 @@ fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId)
     // With `debounce`, a replay can deliver older state after newer state, so the button leads to
     // the confirmation page, which warns about that.
     if subscription.settings.debounce.is_some() {
-        let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
-        let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
-        return confirm::link(&plan, "Replay", "button");
+        return replay_plan_link(data, id);
     }
 
     let here = event_path(&data.event.source, data.event.sequence, "");
@@ -305,7 +337,8 @@ fn listener_card(listener: &Listener, event: &Event) -> ResultCard {
 pub fn exclusions(data: &EventData) -> Markup {
     let has_recipients = !data.deliveries.is_empty()
         || !data.pending_subscriptions.is_empty()
-        || !data.skipping_subscriptions.is_empty();
+        || !data.skipping_subscriptions.is_empty()
+        || !data.unreadable_for.is_empty();
 
     html! { @if has_recipients { div.excluded { @for card in exclusion_cards(data) { (card) } } } }
 }

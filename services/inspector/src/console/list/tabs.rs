@@ -54,7 +54,7 @@ impl TabCounts {
             Tab::Failures => self.failed,
             Tab::Waiting => self.pending,
             Tab::Delivered => self.delivered,
-            Tab::Cancelled | Tab::Undelivered | Tab::WithoutDeliveries => None,
+            Tab::Cancelled | Tab::Unreadable | Tab::Undelivered | Tab::WithoutDeliveries => None,
         }
     }
 

@@ -9,7 +9,7 @@ use crate::console::subscriptions::alerts;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::overview::api;
-use crate::problems::Problems;
+use crate::problems::{Problems, unreadable};
 use crate::push::failure_groups::add_errors;
 use crate::sources;
 use crate::sources::api::sources::{count_received, visible};
@@ -24,12 +24,13 @@ use crate::ui::wording::{counted, pending_since};
 use first_visit::FirstVisit;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Overview, Period};
-use hooks_inspector_api::problems::{NextAction, ProblemKind, ProblemQuery};
+use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, ProblemQuery};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_push_api::Lag;
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
+use uuid::Uuid;
 
 /// The maximum number of sources that the page shows.
 const MAX_SOURCES: usize = 8;
@@ -50,20 +51,20 @@ struct RelayStatus {
 /// Asks before a warning is dismissed.
 pub(crate) async fn confirm_dismiss(context: RequestContext) -> Result<Response, Error> {
     let id = context.uuid("id", "problem")?;
-    let sources = visible(&context).await?;
-    let problems = Problems::read(&context, &sources, None).await?;
-    let problem = problems
-        .all
-        .iter()
-        .find(|problem| problem.next_step.occurrence_id == Some(id))
-        .ok_or(Error::NotFound("problem"))?;
+    let problem = dismissible_problem(&context, id).await?;
 
+    let consequence = if problem.kind == ProblemKind::UnreadableEvents {
+        "These events are not sent, and expire with their source's retention. Later unreadable \
+         events are not dismissed."
+    } else {
+        "It disappears for everybody."
+    };
     let confirmation = Confirmation {
         question: "Dismiss this warning?".to_owned(),
-        consequence: html! { "It disappears for everybody." },
+        consequence: html! { (consequence) },
         facts: vec![
             ("About", html! { (problem.subject.name) }),
-            ("Warning", problem_view::text(problem)),
+            ("Warning", problem_view::text(&problem)),
         ],
         action: format!("/problems/{id}/dismiss"),
         back: "/".to_owned(),
@@ -71,6 +72,21 @@ pub(crate) async fn confirm_dismiss(context: RequestContext) -> Result<Response,
         ..Confirmation::default()
     };
     Ok(confirmation.respond(&context))
+}
+
+async fn dismissible_problem(context: &RequestContext, id: Uuid) -> Result<Problem, Error> {
+    // The list has another id for unreadable events as soon as one more arrives.
+    let events = unreadable::problem(&*context.connection().await?, id).await?;
+    if let Some(problem) = events {
+        return Ok(problem);
+    }
+
+    let sources = visible(context).await?;
+    let problems = Problems::read(context, &sources, None).await?;
+    let mut listed = problems.all.into_iter();
+    listed
+        .find(|problem| problem.next_step.occurrence_id == Some(id))
+        .ok_or(Error::NotFound("problem"))
 }
 
 pub(crate) async fn dismiss(context: RequestContext) -> Result<Response, Error> {

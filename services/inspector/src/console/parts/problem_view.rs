@@ -9,7 +9,7 @@ use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, grouped, prose, time_ago};
 use hooks_inspector_api::problems::{
-    NextAction, Problem, ProblemKind, Severity, Subject, SubjectKind,
+    NextAction, NextStep, Problem, ProblemKind, Severity, Subject, SubjectKind,
 };
 use maud::{Markup, html};
 
@@ -217,6 +217,11 @@ fn link(path: &str, label: &str) -> Markup {
     html! { a.button href=(path) { (label) } }
 }
 
+fn dismiss_button(step: &NextStep) -> Option<Markup> {
+    let path = format!("/problems/{}/dismiss", step.occurrence_id?);
+    Some(confirm::link(&path, "Dismiss", "button"))
+}
+
 /// The button for the problem's next step. None if the caller may not take that step, or if the
 /// subject's page already has such a button.
 fn next_step_button(context: &RequestContext, problem: &Problem) -> Option<Markup> {
@@ -225,6 +230,14 @@ fn next_step_button(context: &RequestContext, problem: &Problem) -> Option<Marku
         let id = problem.subject.subscription_id.as_ref()?;
         let list = ListAddress::of_subscription(id).with_tab(Tab::Failures);
         return Some(link(&list.path(), "Review"));
+    }
+    if problem.kind == ProblemKind::UnreadableEvents {
+        let id = problem.subject.subscription_id.as_ref()?;
+        let list = ListAddress::of_subscription(id).with_tab(Tab::Unreadable);
+        return Some(html! {
+            (link(&list.path(), "Review"))
+            @if context.caller.is_admin() { (dismiss_button(step)?) }
+        });
     }
     if let Some(id) = &step.delivery_id {
         return Some(link(&format!("/deliveries/{id}"), "See why"));
@@ -247,10 +260,7 @@ fn next_step_button(context: &RequestContext, problem: &Problem) -> Option<Marku
         NextAction::ExplainRejection => {
             link(&format!("{here}/rejected/{}", step.rejected_id?), "See why")
         }
-        NextAction::Dismiss => {
-            let path = format!("/problems/{}/dismiss", step.occurrence_id?);
-            confirm::link(&path, "Dismiss", "button")
-        }
+        NextAction::Dismiss => dismiss_button(step)?,
         NextAction::TryFilter => link(&format!("{here}/settings"), "Try the filter"),
         NextAction::ReplaceCertificate | NextAction::ReplaceCa => edit,
         NextAction::CheckSource if !in_file => html! { (edit) (set_secret) },

@@ -136,6 +136,9 @@ impl RowResult {
             let state = StateWord::Waiting;
             return Self::in_words(Tone::Busy, state.label(), format!("{name} · {state}"));
         }
+        if deliveries.unreadable > 0 {
+            return Self::in_words(Tone::Warning, "Not sent", format!("{name} · unreadable"));
+        }
         if deliveries.is_cancelled() {
             return Self::in_words(Tone::Idle, "Not sent", format!("{name} · cancelled"));
         }

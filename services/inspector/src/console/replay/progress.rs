@@ -303,7 +303,9 @@ fn search_facts(address: &ListAddress) -> Result<Markup, Error> {
 fn totals_text(totals: &ReplayTotals) -> Markup {
     html! {
         (counted(i64::from(totals.queued), "event")) "."
-        @if totals.filtered_out > 0 { " The filter leaves out " (totals.filtered_out) "." }
+        @if totals.filtered_out > 0 {
+            " The filter leaves out " (totals.filtered_out) (totals.unreadable_remark()) "."
+        }
         @if let Some(text) = totals.left_alone() { " " (text) }
     }
 }

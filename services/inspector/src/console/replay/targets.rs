@@ -36,8 +36,9 @@ impl Forecasts {
         let mut text = self.amount(totals.queued.into(), "event");
         if totals.filtered_out > 0 {
             text += &format!(
-                "; its filter leaves out {}",
-                grouped(totals.filtered_out.into())
+                "; its filter leaves out {}{}",
+                grouped(totals.filtered_out.into()),
+                totals.unreadable_remark()
             );
         }
 

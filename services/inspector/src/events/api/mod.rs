@@ -336,8 +336,10 @@ async fn excluding_subscriptions(
 
     let exclusions = push::filter::stored_exclusions(db, event, body_bytes, &subscriptions).await?;
     let excluded = subscriptions.into_iter().filter_map(|subscription| {
+        let exclusion = exclusions.get(&subscription.id)?;
         Some(ExcludedSubscription {
-            condition: exclusions.get(&subscription.id)?.to_string(),
+            condition: exclusion.to_string(),
+            unreadable: exclusion.is_undecided(),
             subscription_id: subscription.id,
             subscription_name: subscription.settings.name,
         })

@@ -1,5 +1,7 @@
 //! Reads the facts from which the rules derive problems.
 
+pub mod unreadable;
+
 use crate::state::AppState;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
@@ -91,6 +93,8 @@ pub struct SubscriptionFacts {
     pub state_at: OffsetDateTime,
     /// How many events in a row its filter has excluded.
     pub unmatched: i64,
+    /// Whether events were not sent because its filter could not read them.
+    pub has_unreadable_events: bool,
     /// Whether its script has cancelled all of the last [`MIN_UNMATCHED`] deliveries.
     pub script_cancels_all: bool,
     /// Since when no request has succeeded. After five minutes, this ignores the retries of events

@@ -12,6 +12,16 @@ with_failed (id) as (
     from with_failed previous
     where previous.id is not null
 ),
+-- The subscriptions that have unreadable events, found in the same way.
+with_unreadable (id) as (
+    select min(subscription_id) from hooks_relay.unreadable_events
+    union all
+    select (
+        select min(subscription_id) from hooks_relay.unreadable_events
+        where subscription_id > previous.id)
+    from with_unreadable previous
+    where previous.id is not null
+),
 -- The sources whose provider sends only some event types, according to recovery's last report.
 selective_providers as materialized (
     select source, report#>'{webhook,event_types}' as types
@@ -40,6 +50,7 @@ subscriptions as (
         subscription.updated_at <= now() - interval '10 seconds' and renewal.has_secrets is false
             as lacks_renewal_secret,
         $id is not null or subscription.id in (select id from with_failed) as may_have_failed,
+        (subscription.id in (select id from with_unreadable)) is true as has_unreadable_events,
         cursor_row.state, cursor_row.state_reason, cursor_row.state_by, cursor_row.state_at,
         cursor_row.unmatched, cursor_row.failing_since as streak_since, cursor_row.probe_failed,
         cursor_row.last_status,
@@ -281,7 +292,7 @@ where subscription.events > 0 or subscription.may_have_failed or subscription.st
     or subscription.source_paused or subscription.lacks_renewal_secret
     or subscription.sealed_certificates is not null or subscription.unmatched >= $min_unmatched
     or subscription.quarantine_error is not null or script.cancels_all
-    or subscription.sent_types is not null
+    or subscription.sent_types is not null or subscription.has_unreadable_events
     or subscription.timeout_seconds > $longest_timeout_seconds::float8
     or subscription.source = any($short_lived_sources::text[])
     or subscription.signing = any($short_lived_presets::text[])

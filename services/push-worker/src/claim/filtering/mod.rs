@@ -15,8 +15,9 @@
 //! # Invariant: each event is filtered once
 //!
 //! The transaction that moves the cursor of a subscription with a filter also creates the
-//! deliveries of the matching events. It changes nothing if the cursor, filter or state changed
-//! after the worker read them.
+//! deliveries of the matching events, and records the *unreadable* ones, for which the filter needs
+//! a body that is broken. It changes nothing if the cursor, filter or state changed after the worker
+//! read them.
 
 mod pages;
 mod progress;
@@ -50,8 +51,8 @@ const PAGE: PageLimit = PageLimit {
     events: 200,
     bytes: 4 << 20,
 };
-/// The maximum number of deliveries that one statement creates. The matches of a single
-/// subscription are never split, so they may exceed this.
+/// The maximum number of deliveries and unreadable events that one statement stores. Those of a
+/// single subscription are never split, so they may exceed this.
 const MAX_CREATED: usize = 2_000;
 /// How many matches a subscription with a backlog collects before they are written. Few large
 /// writes are better, because each competes with claims for the cursor row. But it must stay below
@@ -337,7 +338,7 @@ impl FilterTask {
 
         let mut to_write = Vec::new();
         for progress in work.subscriptions {
-            if round.is_write_due || !progress.matching.is_empty() {
+            if round.is_write_due || progress.new_rows() > 0 {
                 to_write.push(progress);
             } else {
                 self.unwritten.insert(progress.id.clone(), progress);
@@ -475,7 +476,7 @@ impl FilterTask {
             position = self.apply_page(connection, source, position, work).await?;
 
             let has_caught_up = position >= work.start_of_newest_page();
-            if has_caught_up || Instant::now() >= deadline || work.has_many_matches() {
+            if has_caught_up || Instant::now() >= deadline || work.has_many_rows() {
                 return Ok(());
             }
         }
@@ -642,11 +643,11 @@ impl SourceWork {
             .min()
     }
 
-    /// Whether a subscription has collected so many matches that they should be written first.
-    fn has_many_matches(&self) -> bool {
+    /// Whether a subscription has collected so many rows that they should be written first.
+    fn has_many_rows(&self) -> bool {
         self.subscriptions
             .iter()
-            .any(|progress| progress.matching.len() >= MAX_MATCHES_BEFORE_WRITE)
+            .any(|progress| progress.new_rows() >= MAX_MATCHES_BEFORE_WRITE)
     }
 }
 
@@ -665,10 +666,10 @@ fn count_broken_bodies(page: &EventPage) -> u64 {
 /// Returns how many subscriptions from the start of the list fit into one statement, but at least
 /// one.
 fn chunk_length(subscriptions: &[&FilterProgress]) -> usize {
-    let mut deliveries = 0;
+    let mut rows = 0;
     for (index, progress) in subscriptions.iter().enumerate() {
-        deliveries += progress.matching.len();
-        if deliveries > MAX_CREATED {
+        rows += progress.new_rows();
+        if rows > MAX_CREATED {
             return index.max(1);
         }
     }

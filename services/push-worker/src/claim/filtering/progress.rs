@@ -1,9 +1,9 @@
 //! Applies the filter of one subscription to pages of events, and collects the matches until they
 //! are written to the database.
 
-use crate::store::{CursorMove, EventPage, FilteredSubscription, MatchingEvent};
+use crate::store::{CursorMove, EventPage, FilteredSubscription, MatchingEvent, UnreadableEvent};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_filter::Filter;
+use hooks_filter::{Decision, Filter};
 use hooks_push_api::KeyRule;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -28,6 +28,8 @@ pub struct FilterProgress {
     /// The sequence up to which the filter was applied.
     pub new_cursor: i64,
     pub matching: Vec<MatchingEvent>,
+    /// The events that the filter could not decide. The metrics count them as excluded.
+    unreadable: Vec<UnreadableEvent>,
     /// For each matching event, how many events the filter had excluded in all before that match.
     excluded_before: Vec<u64>,
     /// How many events the filter has excluded in all.
@@ -43,6 +45,7 @@ impl FilterProgress {
             old_cursor: subscription.cursor,
             new_cursor: subscription.cursor,
             matching: Vec::new(),
+            unreadable: Vec::new(),
             excluded_before: Vec::new(),
             excluded: 0,
         }
@@ -71,10 +74,16 @@ impl FilterProgress {
                 continue;
             }
             let event = &events[position];
-            if let Some(filter) = filter
-                && !filter.matches(&event.document)
-            {
-                continue;
+            match filter.as_ref().map(|filter| filter.decide(&event.document)) {
+                None | Some(Decision::Match) => {}
+                Some(Decision::Excluded) => continue,
+                Some(Decision::Unreadable(_)) => {
+                    self.unreadable.push(UnreadableEvent {
+                        sequence: event.sequence,
+                        received_at: event.received_at,
+                    });
+                    continue;
+                }
             }
 
             let key_hash = key
@@ -94,6 +103,11 @@ impl FilterProgress {
 
         self.excluded += (events.len() - first_uncounted) as u64;
         self.new_cursor = page.last;
+    }
+
+    /// How many rows writing this progress creates: one for each matching or unreadable event.
+    pub fn new_rows(&self) -> usize {
+        self.matching.len() + self.unreadable.len()
     }
 
     /// Counts the excluded events up to `cursor`, which is where the write has left the cursor.
@@ -133,6 +147,7 @@ impl FilterProgress {
             new_cursor: self.new_cursor,
             is_caught_up: self.new_cursor >= newest,
             matching: &self.matching,
+            unreadable: &self.unreadable,
         }
     }
 }

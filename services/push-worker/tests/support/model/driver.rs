@@ -245,6 +245,7 @@ impl Play<'_> {
             new_cursor: page.new_cursor,
             is_caught_up: false,
             matching: &page.matching,
+            unreadable: &[],
         };
         let log_version = page.subscription.log_version;
         store::store_matches(

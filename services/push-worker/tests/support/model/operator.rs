@@ -163,7 +163,7 @@ impl Operator {
             let candidate = ReplayCandidate {
                 sequence: event.sequence,
                 received_at: event.received_at,
-                is_match: true,
+                decision: hooks_filter::Decision::Match,
                 key_hash: recipient.key_hash_of(&document),
             };
             replay_batch(&self.db, actor, &request, recipient, &[candidate], None).await?;

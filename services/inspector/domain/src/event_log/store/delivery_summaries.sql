@@ -1,15 +1,16 @@
 -- Counts each event's deliveries by state, over all subscriptions of its source or only
 -- $subscription_id. Also names the subscription that needs attention most. A failed delivery ranks
--- first, then the open delivery with the most attempts, then a delivery that a user cancelled.
+-- first, then the open delivery with the most attempts, then an event that a filter could not read,
+-- then a delivery that a user cancelled.
 --
 -- If a subscription has no delivery for an event, the event counts as open until the subscription's
--- cursor reaches it, and as cancelled if it was part of a cancelled backlog. Filters are not
--- applied, because they need the body.
+-- cursor reaches it, as cancelled if it was part of a cancelled backlog, and as unreadable if it is
+-- recorded as such. Filters are not applied, because they need the body.
 --
 -- A replaced delivery counts neither as cancelled nor as delivered. A cancelled replay counts as
 -- delivered if the subscription has received the event before.
 select event.source, event.sequence, event.delivered, event.failed, event.open, event.retrying,
-    event.cancelled, event.cancelled_by_script, event.replaced, event.replaced_by,
+    event.cancelled, event.cancelled_by_script, event.replaced, event.replaced_by, event.unreadable,
     event.undelivered[1][1] as subscription,
     coalesce(event.undelivered[1][5]::bool, false) as filter_unchecked,
     attempt.status as last_status,
@@ -29,6 +30,7 @@ from (
             as cancelled_by_script,
         count(*) filter (where result.state = 'replaced') as replaced,
         min(delivery.replaced_by) filter (where result.state = 'replaced') as replaced_by,
+        count(*) filter (where result.state = 'unreadable') as unreadable,
         -- One array for each subscription that hasn't received the event, the most urgent first.
         -- Its elements are [1] the subscription's name, [2] the delivery's id, [3] the number of
         -- attempts, [4] why no request was sent, and [5] whether a filter may exclude the event.
@@ -36,7 +38,8 @@ from (
             array[subscription.name, delivery.id, delivery.attempts::text, delivery.unsent_reason,
                 result.filter_unchecked::text]
             order by result.state = 'failed' desc, result.state = 'cancelled',
-                result.filter_unchecked, coalesce(delivery.attempts, 0) desc, subscription.name
+                result.state = 'unreadable', result.filter_unchecked,
+                coalesce(delivery.attempts, 0) desc, subscription.name
         ) filter (
             where result.state not in ('delivered', 'replaced')
                 and delivery.cancelled_by_script is not true
@@ -53,7 +56,13 @@ from (
         offset 0
     ) cursor_row
     cross join lateral (
-        select id, name, filter from hooks_relay.subscriptions
+        select id, name, filter,
+            -- Usually false, which saves a look-up for each event.
+            (
+                select min(sequence) is not null from hooks_relay.unreadable_events
+                where subscription_id = cursor_row.subscription_id
+            ) as has_unreadable
+        from hooks_relay.subscriptions
         where id = cursor_row.subscription_id
         offset 0
     ) subscription
@@ -64,8 +73,14 @@ from (
         where subscription_id = subscription.id
     ) skipped
     cross join lateral (
-        select by_source.source, sequence, sequence <@ any(skipped.ranges) as is_skipped
-        from unnest(by_source.sequences) as sequence
+        select by_source.source, listed.sequence,
+            listed.sequence <@ any(skipped.ranges) as is_skipped,
+            subscription.has_unreadable and exists (
+                select from hooks_relay.unreadable_events
+                where subscription_id = subscription.id and sequence = listed.sequence
+                offset 0
+            ) as is_unreadable
+        from unnest(by_source.sequences) as listed (sequence)
         offset 0
     ) requested
     left join lateral (
@@ -90,8 +105,10 @@ from (
                 when delivery.id is not null then delivery.state
                 when cursor_row.cursor < requested.sequence then 'pending'
                 when requested.is_skipped then 'cancelled'
+                when requested.is_unreadable then 'unreadable'
             end as state,
-            delivery.id is null and subscription.filter is not null as filter_unchecked
+            delivery.id is null and subscription.filter is not null
+                and not requested.is_unreadable as filter_unchecked
     ) result
     where delivery.id is not null
         or (result.state is not null and cursor_row.state <> 'deleted'

@@ -2,7 +2,13 @@
 --
 -- A finished delivery becomes due now and restarts its retry schedule, and a missing delivery is
 -- created. An event is skipped if its delivery is still open, or if the subscription delivers in
--- order and has not reached the event yet.
+-- order and has not reached the event yet. An event that the filter could not read is released,
+-- because its delivery keeps it from now on.
+with released as (
+    delete from hooks_relay.unreadable_events
+    where subscription_id = $subscription_id::text and sequence = any($sequences::bigint[])
+        and source = $source::text
+)
 insert into hooks_relay.deliveries as delivery (
     id, subscription_id, source, sequence, received_at, state, next_attempt_at, due_reason,
     replayed, from_other_source, matched_filter_id, key_hash)

@@ -150,6 +150,7 @@ hooks_core::statements! {
          order by name";
 
     pub(crate) REPLAY_EVENT = include_str!("replay_event.sql");
+    pub(crate) DISMISS_UNREADABLE = include_str!("dismiss_unreadable.sql");
     pub(crate) CHECK_BATCH = include_str!("check_batch.sql");
     pub(crate) LOCK_BATCH = include_str!("lock_batch.sql");
     pub(crate) BUSY_SUBSCRIPTIONS = include_str!("busy_subscriptions.sql");
