@@ -195,6 +195,11 @@ begin
             limit 1
         ) is null;
 
+    -- Nobody can send an erased event, so it no longer waits for a decision.
+    delete from hooks_relay.unreadable_events unreadable
+    using unnest(source_names, sequences) as requested (source, sequence)
+    where unreadable.source = requested.source and unreadable.sequence = requested.sequence;
+
     delete from hooks_relay.replay_requests replay
     using unnest(source_names, sequences) as requested (source, sequence)
     where replay.source = requested.source and replay.sequence = requested.sequence;

@@ -613,6 +613,15 @@ begin
     where delivery.state <> 'processing' and delivery.replaced_by is null;
     get diagnostics pushed = row_count;
 
+    -- A subscription whose filter was removed has now got an event that the filter could not read.
+    delete from hooks_relay.unreadable_events unreadable
+    where unreadable.source = source_name and unreadable.sequence = event_sequence
+        and exists (
+            select from hooks_relay.deliveries delivery
+            where delivery.subscription_id = unreadable.subscription_id
+                and delivery.source = source_name and delivery.sequence = event_sequence
+        );
+
     -- Send it again to the connected listeners.
     update hooks_relay.replay_head
     set last_number = last_number + 1
