@@ -48,6 +48,7 @@ pub fn statements() -> Vec<Sql> {
         problems::missing::STATEMENTS.to_vec(),
         problems::store::STATEMENTS.to_vec(),
         problems::store::retention::STATEMENTS.to_vec(),
+        problems::store::unreadable::STATEMENTS.to_vec(),
         push::store::statements(),
         sources::store::statements(),
     ];
