@@ -24,6 +24,7 @@ grant insert (config_hash) on hooks_relay.config_files
 grant select, insert, update
     on hooks_relay.retention_settings
     to PREFIX_ingest, PREFIX_push_worker, PREFIX_inspector;
+grant select on hooks_relay.ambiguous_periods to PREFIX_inspector;
 
 -- Ingest.
 grant select, insert, update on hooks_relay.source_heads to PREFIX_ingest;
@@ -126,10 +127,10 @@ grant execute on function hooks_relay.record_evaluation to PREFIX_inspector;
 -- them.
 grant insert (
     name, verifier, settings, created_at, deleted_at, retention, paused, expect_every,
-    expected_since, credentials, scheme_headers, renew_after
+    expected_since, credentials, scheme_headers, renew_after, has_own_retention, ambiguous_retention
 ), update (
     verifier, settings, created_at, deleted_at, retention, paused, expect_every, expected_since,
-    credentials, scheme_headers, renew_after
+    credentials, scheme_headers, renew_after, has_own_retention, ambiguous_retention
 ) on hooks_relay.sources
     to PREFIX_inspector;
 grant insert (source) on hooks_relay.source_heads to PREFIX_inspector;

@@ -149,6 +149,14 @@ hooks_core::statements! {
          where expect_every is not null
              and name <> all($file_sources::text[])
              and (verifier is null or not $allows_managed)";
+
+    /// Makes the last retention of removed sources their own, so that it still applies if such a
+    /// source returns without the key.
+    pub KEEP_RETENTION_OF_REMOVED =
+        "update hooks_relay.sources set has_own_retention = true
+         where not has_own_retention
+             and name <> all($file_sources::text[])
+             and (verifier is null or deleted_at is not null)";
 }
 
 /// The template that [`append_once`] completes. It already contains all parameters, so `params!`

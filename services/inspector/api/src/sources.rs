@@ -60,6 +60,9 @@ pub struct Source {
     pub status_reason: Option<String>,
     /// The explicitly set settings of a managed source. Only administrators see them.
     pub settings: Option<SourceSettings>,
+    /// The retention that applies to the source's events, such as `30d` or `forever`, wherever it
+    /// was set. Only administrators see it.
+    pub retention: Option<String>,
     /// Until this time, an earlier secret of a managed source is valid too.
     pub previous_secret_expires_at: Option<Timestamp>,
     /// Whether hooks.yaml defines the source although a managed source has the same name. The file

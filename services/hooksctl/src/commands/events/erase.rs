@@ -43,6 +43,7 @@ const MAX_BLOCKS: usize = 50;
 #[command(
     group(clap::ArgGroup::new("selection").required(true).args(["events", "filter", "containing"]))
 )]
+#[command(mut_arg("until", crate::args::period::refuse_ambiguous))]
 pub struct Args {
     /// Events such as demo/2
     #[arg(conflicts_with_all = ["source", "since", "until"])]

@@ -10,7 +10,7 @@ use crate::state::AppState;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::db::Connection;
-use hooks_core::sources::SourceEntry;
+use hooks_core::sources::{RecordedRetentions, SourceEntry};
 use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::sources::{
     Listener, ListenerQuery, ManagedBy, SecretWindow, Source, SourceDetail, SourceSettings,
@@ -99,6 +99,7 @@ fn view(
         status,
         status_reason: if is_admin { reason } else { None },
         settings,
+        retention: None,
         previous_secret_expires_at: overlap_end.map(Timestamp),
         overrides_managed,
         paused: definition.is_some_and(|source| source.paused),
@@ -287,6 +288,15 @@ pub(crate) async fn read(
             head,
             last_hour.get(name).copied(),
         ));
+    }
+
+    if is_admin {
+        let recorded = RecordedRetentions::read(db, only.as_ref().map(std::slice::from_ref)).await?;
+        for source in &mut sources {
+            let name = &source.name;
+            let retention = recorded.in_effect(&state.config, name, state.source(name));
+            source.retention = Some(retention.to_string());
+        }
     }
     Ok(sources)
 }
