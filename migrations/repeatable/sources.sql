@@ -19,6 +19,18 @@ from hooks_relay.sources source_row
 left join hooks_relay.source_secrets secrets on secrets.source = source_row.name
 where source_row.verifier is not null;
 
+-- The settings that say how long data is kept, but can mean months or minutes, such as `6m`.
+-- Nothing is deleted by them. `source` is null for a `key` that belongs to no source. A row goes
+-- when a service records the corrected setting.
+create or replace view hooks_relay.ambiguous_periods as
+select null::text as source, name as key, ambiguous_retention as written
+from hooks_relay.retention_settings
+where ambiguous_retention is not null
+union all
+select name, 'retention', ambiguous_retention
+from hooks_relay.sources
+where ambiguous_retention is not null;
+
 -- Revisions and versions --------------------------------------------------------------------------
 
 -- Counts a change of the managed sources in `source_revision`, and notifies the services. Updates

@@ -29,6 +29,6 @@ impl ServiceConfig for IngestConfig {
     }
 
     fn retention_settings(&self) -> RetentionSettings {
-        vec![(Retention::KEY, self.retention)]
+        vec![(Retention::KEY, self.retention.clone())]
     }
 }

@@ -43,6 +43,6 @@ impl ServiceConfig for InspectorConfig {
     }
 
     fn retention_settings(&self) -> RetentionSettings {
-        vec![(retention::AUDIT, self.inspector.audit_retention)]
+        vec![(retention::AUDIT, self.inspector.audit_retention.clone())]
     }
 }

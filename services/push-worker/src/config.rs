@@ -1,7 +1,7 @@
 //! The keys of hooks.yaml that the push-worker and maintenance read.
 
 use hooks_core::Secret;
-use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
+use hooks_core::config::{Config, ConfigTable, ReadConfig, RetentionSetting};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_push_api::config::PushSettings;
 use hooks_push_api::retention;
@@ -15,7 +15,7 @@ pub struct PushConfig {
     /// The section `push`.
     pub push: PushSettings,
     /// `inspector.audit_retention`, which maintenance applies.
-    pub audit_retention: Retention,
+    pub audit_retention: RetentionSetting,
     /// `HOOKS_MAINTENANCE_DATABASE_URL`. Its role owns the tables.
     pub maintenance_url: Option<Secret>,
 }
@@ -25,7 +25,7 @@ impl ReadConfig for PushConfig {
         let maintenance_url = root.env()("HOOKS_MAINTENANCE_DATABASE_URL");
 
         Self {
-            push: PushSettings::read(root.table("push"), &common.retention),
+            push: PushSettings::read(root.table("push")),
             audit_retention: retention::read_audit_retention(&root.table("inspector")),
             maintenance_url: maintenance_url
                 .filter(|url| !url.is_empty())
@@ -42,11 +42,8 @@ impl ServiceConfig for PushConfig {
 
     fn retention_settings(&self) -> RetentionSettings {
         vec![
-            (
-                retention::BACKLOG_LIMIT,
-                Retention::For(self.push.backlog_limit),
-            ),
-            (retention::HISTORY, Retention::For(self.push.history)),
+            (retention::BACKLOG_LIMIT, self.push.backlog_limit.clone()),
+            (retention::HISTORY, self.push.history.clone()),
         ]
     }
 }

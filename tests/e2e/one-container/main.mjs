@@ -186,7 +186,6 @@ async function wrongVariablesSayWhatToSet() {
     { DATABASE_URL: variables.DATABASE_URL.replace("password-of-app", "hunter2") },
     { HOOKS_MAX_BODY_SIZE: "large" },
     { HOOKS_RETENTION: "90" },
-    { HOOKS_RETENTION: "6m" },
     { HOOKS_HEARTBEAT_URL: "hc-ping.com/hunter2" },
     { HOOKS_ALLOW_DESTINATIONS: "10.0.0.0/8,internal" },
     { HOOKS_SECRET_KEYS: "hunter2" },
@@ -435,10 +434,6 @@ async function variablesReplaceAnOwnFile() {
 async function forgottenRetentionDeletesNothing() {
   const builtIn = await relay.shell("cat /usr/share/hooks/hooks.yaml");
   await relay.stop();
-  assert.match(
-    (await Container.errors()).join(),
-    /HOOKS_RETENTION is not set; set it to 90d, or to 30d/,
-  );
 
   const file = `${folder}/without-retention.yaml`;
   writeFileSync(file, builtIn.replace(/^retention: .*/m, ""));
@@ -446,8 +441,17 @@ async function forgottenRetentionDeletesNothing() {
   const errors = await Container.errors({ HOOKS_RETENTION: "90d" }, mount);
   assert.match(errors.join(), /HOOKS_RETENTION is set, but your hooks.yaml doesn't use it/);
 
-  const withoutVariable = await Container.errors({}, mount);
-  assert.match(withoutVariable.join(), /`retention` in your hooks.yaml is not set; set it to 90d/);
+  relay = await Container.start({});
+  await deliver();
+  const recorded = "select retention from hooks_relay.retention_settings where name = 'retention'";
+  assert.match(await sql(recorded), /^2160:00:00|^90 days/);
+  await relay.stop();
+
+  relay = await Container.start({ HOOKS_RETENTION: "6m" });
+  await untilWorks("the ambiguous retention", () =>
+    sql("select 1 from hooks_relay.ambiguous_periods where key = 'retention' and written = '6m'"),
+  );
+  await relay.stop();
 
   relay = await Container.start({ HOOKS_RETENTION: "30d" });
   await untilWorks("the default retention", () =>

@@ -3,6 +3,7 @@
 use crate::error::CommandError;
 use crate::output::{note, zoned_time};
 use hooks_core::config::parse_duration;
+use hooks_core::timing::period;
 use hooks_core::{FieldError, Timestamp};
 use hooks_push_api::settings::StartPosition;
 use time::macros::format_description;
@@ -95,7 +96,7 @@ pub fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
         return Err(format!("{EXPECTED}; event numbers go with --after and --before").into());
     }
 
-    let at = match parse_duration(text) {
+    let at = match parse_duration(text).or_else(|_| period::parse(text)) {
         Ok(ago) => OffsetDateTime::now_utc() - ago,
         Err(_) => calendar_time(&text.to_ascii_uppercase()).ok_or(EXPECTED)?,
     };
@@ -104,6 +105,17 @@ pub fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
         Some(at) if at.year() >= 1970 => Ok(Timestamp(at)),
         _ => Err("must be in the years 1970 to 9999".into()),
     }
+}
+
+/// Makes the `--until` of a command that destroys what is older refuse an age such as `6m`, which
+/// can mean months or minutes.
+pub fn refuse_ambiguous(until: clap::Arg) -> clap::Arg {
+    until.value_parser(|text: &str| -> Result<Timestamp, FieldError> {
+        if period::is_ambiguous(text) {
+            return Err(period::describe_readings(text).into());
+        }
+        parse_time(text)
+    })
 }
 
 /// Parses a date, a time (which means today), or a date with a time. A time zone may follow.

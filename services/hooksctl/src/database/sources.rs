@@ -5,7 +5,7 @@ use crate::error::CommandError;
 use anyhow::Result;
 use hooks_core::config::{self, Config, ReadConfig, Service, Source};
 use hooks_core::db::ConnectionOptions;
-use hooks_core::sources::SourcesSnapshot;
+use hooks_core::sources::{RecordedRetentions, SourcesSnapshot};
 use hooks_verify::{Verifier, VerifierSettings};
 use std::path::Path;
 use std::sync::Arc;
@@ -39,6 +39,16 @@ pub(crate) async fn with_secrets(config: &Config) -> Result<Option<Arc<SourcesSn
             CommandError::failed(format!("the managed sources cannot be read: {error}"))
         })?;
     Ok(Some(snapshot))
+}
+
+/// The retentions that the database has recorded. There are none without its URL and keys.
+pub(crate) async fn recorded_retentions() -> Result<RecordedRetentions> {
+    if !can_read_secrets() {
+        return Ok(RecordedRetentions::default());
+    }
+
+    let connection = connect_checked(ConnectionOptions::service("hooksctl")).await?;
+    Ok(RecordedRetentions::read(&connection, None).await?)
 }
 
 /// The settings of a source's verifier. A managed source is valid before it has a secret.

@@ -3,10 +3,12 @@
 #[cfg(test)]
 mod tests;
 
-use hooks_core::config::{Config, ConfigTable, ReadConfig};
+use hooks_core::FieldError;
+use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
 use hooks_ingest_api::config::IngestSettings;
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::PushSettings;
+use hooks_push_api::retention;
 use hooks_subscribe_api::config::SubscribeSettings;
 use sha2::{Digest, Sha256};
 
@@ -29,7 +31,7 @@ impl ReadConfig for WholeConfig {
             ingest: IngestSettings::read(root.table("ingest")),
             subscribe: SubscribeSettings::read(root.table("subscribe")),
             inspector: InspectorSettings::read(root.table("inspector"), common.service),
-            push: PushSettings::read(root.table("push"), &common.retention),
+            push: PushSettings::read(root.table("push")),
             restart_hash: restart_hash(root.raw_entries().clone()),
             common,
         }
@@ -41,6 +43,28 @@ impl WholeConfig {
     /// subscriptions.
     pub fn needs_restart(&self, previous: &Self) -> bool {
         self.restart_hash != previous.restart_hash
+    }
+
+    /// The retentions that can mean months or minutes. The file loads with them, because services
+    /// must start.
+    pub fn ambiguous_periods(&self) -> Vec<FieldError> {
+        let settings = [
+            (Retention::KEY, &self.retention),
+            (retention::HISTORY, &self.push.history),
+            (retention::BACKLOG_LIMIT, &self.push.backlog_limit),
+            (retention::AUDIT, &self.inspector.audit_retention),
+        ];
+        let mut errors: Vec<FieldError> = settings
+            .into_iter()
+            .filter_map(|(key, setting)| setting.ambiguity(key))
+            .collect();
+
+        for (name, source) in self.file_sources() {
+            if let Some(error) = source.ambiguous_retention() {
+                errors.push(error.within(&format!("sources.{name}")));
+            }
+        }
+        errors
     }
 }
 

@@ -3,8 +3,10 @@
 
 use super::{CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
+use hooks_core::config::Config;
 use hooks_core::db::{Connection, Pool, StoreError};
 use hooks_core::query;
+use hooks_core::sources::RecordedRetentions;
 use hooks_verify::Locations;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -55,7 +57,8 @@ impl SourceRows {
         let connection = self.pool.get().await?;
         let sources = self.sources.all();
 
-        let result = write_changes(&connection, last_write, &sources).await;
+        let recorded = RecordedRetentions::read(&connection, None).await?;
+        let result = write_changes(&connection, last_write, &sources, &recorded).await;
         result.map_err(|error| {
             StoreError::from(error).unless_outage(|error| {
                 format!("cannot create the head rows of the sources: {error}")
@@ -69,13 +72,14 @@ async fn write_changes(
     connection: &Connection,
     last_write: Option<&Sources>,
     sources: &Sources,
+    recorded: &RecordedRetentions,
 ) -> Result<(), tokio_postgres::Error> {
     let SourceChanges {
         names,
         file,
         managed,
         with_new_secrets,
-    } = SourceChanges::since(last_write, sources);
+    } = SourceChanges::since(last_write, sources, recorded);
 
     let config = sources.snapshot.config();
     let is_same_file =
@@ -87,6 +91,9 @@ async fn write_changes(
             allows_managed: config.managed_sources
         });
         connection.run(query).await?;
+        connection
+            .run(query!(store::KEEP_RETENTION_OF_REMOVED { file_sources }))
+            .await?;
     }
 
     if !file.is_empty() {
@@ -166,8 +173,13 @@ struct SourceChanges<'a> {
 }
 
 impl<'a> SourceChanges<'a> {
-    fn since(last_write: Option<&Sources>, sources: &'a Sources) -> Self {
+    fn since(
+        last_write: Option<&Sources>,
+        sources: &'a Sources,
+        recorded: &RecordedRetentions,
+    ) -> Self {
         let mut changes = Self::default();
+        let config = sources.snapshot.config();
 
         // All processes apply a change of a managed source at the same time. A process with
         // different encryption keys may find the source invalid, and this process must not clear
@@ -192,11 +204,11 @@ impl<'a> SourceChanges<'a> {
 
             match served {
                 ServedSource::Ready(source) if source.definition.managed.is_none() => {
-                    changes.file.push(rules(source))
+                    changes.file.push(rules(source, config, recorded))
                 }
                 ServedSource::Ready(source) => {
                     let was_invalid = matches!(previous, Some(ServedSource::Invalid(_)));
-                    let mut row = rules(source);
+                    let mut row = rules(source, config, recorded);
                     row["keeps_problem"] = (follows_change && !was_invalid).into();
                     changes.managed.push(row);
                 }
@@ -224,8 +236,9 @@ fn expects_handshake(sources: &Sources, name: &str) -> bool {
 }
 
 /// The rules of a source, as `remember_sources.sql` and `remember_managed.sql` read them.
-fn rules(source: &ReadySource) -> Value {
+fn rules(source: &ReadySource, config: &Config, recorded: &RecordedRetentions) -> Value {
     let definition = &source.definition;
+    let record = recorded.updated(config, definition);
     let Locations {
         credentials,
         scheme_headers,
@@ -240,7 +253,9 @@ fn rules(source: &ReadySource) -> Value {
 
     json!({
         "name": *source.name,
-        "seconds": definition.retention.seconds(),
+        "seconds": record.retention.seconds(),
+        "has_own_retention": record.is_own,
+        "ambiguous_retention": record.ambiguous_text,
         "paused": definition.paused,
         "credentials": credentials,
         "scheme_headers": scheme_headers,

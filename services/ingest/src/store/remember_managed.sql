@@ -8,6 +8,9 @@ with new_rules as (
     select existing.name, input.problem, input.keeps_problem,
         case when input.problem is null then make_interval(secs => input.seconds)
             else existing.retention end as retention,
+        coalesce(input.has_own_retention, existing.has_own_retention) as has_own_retention,
+        case when input.problem is null then input.ambiguous_retention
+            else existing.ambiguous_retention end as ambiguous_retention,
         coalesce(input.paused, existing.paused) as paused,
         coalesce(input.credentials, '{}') as credentials,
         coalesce(input.scheme_headers, '{}') as scheme_headers,
@@ -21,7 +24,8 @@ with new_rules as (
     from jsonb_to_recordset($rules) as input (
         name text, version uuid, problem text, seconds float8, paused bool, credentials text[],
         scheme_headers text[], renew_after jsonb, expect_every float8, keeps_problem bool,
-        configured_body_limit bigint, body_limit bigint)
+        configured_body_limit bigint, body_limit bigint, has_own_retention bool,
+        ambiguous_retention text)
     join hooks_relay.sources existing on existing.name = input.name
 ),
 changes as (
@@ -37,6 +41,8 @@ changes as (
             case when new_rules.keeps_problem then existing.problem else new_rules.problem end,
             new_rules.retention, new_rules.paused, new_rules.renew_after, new_rules.expect_every
         )
+        or (existing.has_own_retention, existing.ambiguous_retention)
+            is distinct from (new_rules.has_own_retention, new_rules.ambiguous_retention)
         or (existing.configured_body_limit, existing.body_limit)
             is distinct from (new_rules.configured_body_limit, new_rules.body_limit)
         or not existing.credentials @> new_rules.credentials
@@ -47,6 +53,8 @@ changes as (
 update hooks_relay.sources existing
 set problem = case when changes.keeps_problem then existing.problem else changes.problem end,
     retention = changes.retention,
+    has_own_retention = changes.has_own_retention,
+    ambiguous_retention = changes.ambiguous_retention,
     paused = changes.paused,
     credentials = array(
         select distinct unnest(existing.credentials || changes.credentials) order by 1),

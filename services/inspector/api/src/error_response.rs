@@ -69,6 +69,8 @@ text_enum! {
         EmailInUse = "email_in_use",
         /// 409: an event that the request needs is no longer in the log.
         EventExpired = "event_expired",
+        /// 409: the retention would expire stored events, and the request has `keep_stored_events`.
+        EventsWouldExpire = "events_would_expire",
         /// 409: the first request with this `Idempotency-Key` is still running.
         IdempotencyInProgress = "idempotency_in_progress",
         /// 409: the invite was used.

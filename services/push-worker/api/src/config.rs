@@ -1,7 +1,7 @@
 //! The section `push` of `hooks.yaml`, and the rules between its keys.
 
 use crate::RetrySchedule;
-use hooks_core::config::{ConfigTable, Retention};
+use hooks_core::config::{ConfigTable, Retention, RetentionSetting};
 use hooks_core::service::dev;
 use hooks_http1::Proxy;
 use hooks_http1::destination::Policy;
@@ -32,9 +32,10 @@ pub struct PushSettings {
     /// The settings that the inspector reads too.
     pub delivery: DeliverySettings,
     /// The retention of finished deliveries and their attempts.
-    pub history: Duration,
-    /// How long events are kept for a subscription that has not received them yet.
-    pub backlog_limit: Duration,
+    pub history: RetentionSetting,
+    /// How long events are kept for a subscription that has not received them yet. By default,
+    /// there is no limit.
+    pub backlog_limit: RetentionSetting,
     /// The time between maintenance runs.
     pub maintenance_every: Duration,
     /// After this many lost claims in a row, a delivery fails (invariant
@@ -48,13 +49,12 @@ pub struct PushSettings {
 }
 
 impl PushSettings {
-    /// Reads the section, and reports errors to `table`. `retention` is the top-level setting, on
-    /// which the default backlog limit depends.
-    pub fn read(table: ConfigTable<'_>, retention: &Retention) -> Self {
+    /// Reads the section, and reports errors to `table`.
+    pub fn read(table: ConfigTable<'_>) -> Self {
         let duration_or = |key, default| table.duration(key).unwrap_or(default);
-        let default_backlog_limit = match retention {
-            Retention::For(period) => (7 * DAY).max(*period * 2),
-            Retention::Forever => 7 * DAY,
+        let retention_or = |key, default| {
+            RetentionSetting::read(&table, key, Duration::ZERO)
+                .unwrap_or(RetentionSetting::Default(default))
         };
         table.reject_unquoted_secrets("subscriptions");
 
@@ -64,8 +64,8 @@ impl PushSettings {
             concurrency: table.count("concurrency", 1, 100_000).unwrap_or(1024) as usize,
             max_connections: table.max_connections(MIN_CONNECTIONS, DEFAULT_CONNECTIONS),
             delivery: DeliverySettings::read(&table),
-            history: duration_or("history", 30 * DAY),
-            backlog_limit: duration_or("backlog_limit", default_backlog_limit),
+            history: retention_or("history", Retention::For(30 * DAY)),
+            backlog_limit: retention_or("backlog_limit", Retention::Forever),
             maintenance_every: duration_or("maintenance_every", HOUR),
             max_lost_claims: table.count("max_lost_claims", 1, 1000).unwrap_or(10) as u32,
             disable_after: duration_or("disable_after", 5 * DAY),

@@ -2,13 +2,12 @@
 //!
 //! The services record in the database which retention they use. Maintenance compares that with its
 //! own hooks.yaml (*the file*), and the longer value wins, so that one outdated copy of the file
-//! cannot delete data early (ADR 44).
+//! cannot delete data early. A key that the file lacks never shortens a recorded value (ADR 44).
 
 use crate::config::PushSettings;
-use hooks_core::config::{Config, ConfigTable, Retention};
-use hooks_core::db::{Connection, Query, StoreError};
-use hooks_core::query;
-use hooks_core::sources::SourcesSnapshot;
+use hooks_core::config::{Config, ConfigTable, Retention, RetentionSetting, Source};
+use hooks_core::db::{Connection, StoreError};
+use hooks_core::sources::{RecordedRetentions, SourcesSnapshot};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -22,35 +21,15 @@ pub const AUDIT: &str = "inspector.audit_retention";
 /// The default retention of the audit log, which covers a yearly audit.
 const DEFAULT_AUDIT_RETENTION: Duration = Duration::from_secs(400 * 86_400);
 
-/// The maximum number of conflicts that a warning lists. Changing one setting can cause a conflict
-/// for thousands of sources.
-const MAX_NAMED_CONFLICTS: usize = 5;
-
-hooks_core::statements! {
-    /// Reads the last recorded retention of every source.
-    SOURCE_RETENTIONS =
-        "select name, extract(epoch from retention)::float8 as seconds from hooks_relay.sources";
-    /// Reads the other retentions that the services have recorded.
-    RETENTION_SETTINGS =
-        "select name, extract(epoch from retention)::float8 as seconds
-         from hooks_relay.retention_settings";
-}
+/// The maximum number of settings that a warning lists. Changing one setting can affect thousands
+/// of sources.
+const MAX_NAMED_SETTINGS: usize = 5;
 
 /// Reads `audit_retention` from the section `inspector`. The function is in this crate because the
 /// push-worker needs it too: its maintenance deletes the old rows of the audit log.
-pub fn read_audit_retention(inspector: &ConfigTable<'_>) -> Retention {
-    inspector
-        .parsed("audit_retention", Retention::parse)
-        .unwrap_or(Retention::For(DEFAULT_AUDIT_RETENTION))
-}
-
-/// Reads the top-level `retention` that ingest last used. Returns None if ingest has never run.
-///
-/// # Errors
-/// If the database cannot be read.
-pub async fn last_used(connection: &Connection) -> Result<Option<Retention>, StoreError> {
-    let settings = read_recorded(connection, query!(RETENTION_SETTINGS)).await?;
-    Ok(settings.get(Retention::KEY).copied())
+pub fn read_audit_retention(inspector: &ConfigTable<'_>) -> RetentionSetting {
+    let default = RetentionSetting::Default(Retention::For(DEFAULT_AUDIT_RETENTION));
+    RetentionSetting::read(inspector, "audit_retention", Retention::SHORTEST).unwrap_or(default)
 }
 
 /// Which value applies if the file and the database disagree.
@@ -58,8 +37,8 @@ pub async fn last_used(connection: &Connection) -> Result<Option<Retention>, Sto
 pub enum OnConflict {
     /// The longer value applies, so that a stale file deletes nothing.
     KeepLonger,
-    /// The file's value applies. This is needed when the disk is full, because the services then
-    /// cannot record a shorter retention.
+    /// A value that is written in the file applies. This is needed when the disk is full, because
+    /// the services then cannot record a shorter retention.
     TrustFile,
 }
 
@@ -70,12 +49,13 @@ pub struct Retentions {
     /// The retention of sources without a row in the table `sources`, such as `hooks.system`.
     default: Retention,
     /// How long to keep events that a subscription has yet to receive, counted from their arrival.
-    pub backlog_limit: Duration,
+    pub backlog_limit: Retention,
     /// The retention of finished deliveries and their attempts.
-    pub history: Duration,
+    pub history: Retention,
     /// The retention of the audit log.
     pub audit: Retention,
     conflicts: Vec<String>,
+    missing_keys: Vec<String>,
 }
 
 impl Retentions {
@@ -89,27 +69,29 @@ impl Retentions {
         connection: &Connection,
         config: &Config,
         push: &PushSettings,
-        audit: Retention,
+        audit: &RetentionSetting,
         on_conflict: OnConflict,
     ) -> Result<Self, StoreError> {
+        let snapshot = SourcesSnapshot::load(config, connection, None).await?;
+        let recorded = RecordedRetentions::read(connection, None).await?;
         let mut comparison = RetentionComparison {
             on_conflict,
-            settings: read_recorded(connection, query!(RETENTION_SETTINGS)).await?,
+            recorded: &recorded,
             conflicts: Vec::new(),
+            missing_keys: Vec::new(),
         };
 
-        let default = comparison.setting(Retention::KEY, config.retention);
-        let backlog_limit = comparison.duration(BACKLOG_LIMIT, push.backlog_limit);
-        let history = comparison.duration(HISTORY, push.history);
+        let default = comparison.setting(Retention::KEY, &config.retention);
+        let backlog_limit = comparison.setting(BACKLOG_LIMIT, &push.backlog_limit);
+        let history = comparison.setting(HISTORY, &push.history);
         let audit = comparison.setting(AUDIT, audit);
 
-        let snapshot = SourcesSnapshot::load(config, connection, None).await?;
-        let mut by_source = read_recorded(connection, query!(SOURCE_RETENTIONS)).await?;
+        let mut by_source: HashMap<String, Retention> = recorded
+            .sources()
+            .map(|(name, retention)| (name.to_owned(), retention))
+            .collect();
         for source in snapshot.iter() {
-            let subject = format!("the retention of {}", source.name);
-            let recorded = by_source.get(&source.name).copied();
-            let retention = comparison.choose(&subject, source.retention, recorded);
-            by_source.insert(source.name.clone(), retention);
+            by_source.insert(source.name.clone(), comparison.source(config, source));
         }
 
         Ok(Self {
@@ -119,6 +101,7 @@ impl Retentions {
             history,
             audit,
             conflicts: comparison.conflicts,
+            missing_keys: comparison.missing_keys,
         })
     }
 
@@ -130,75 +113,97 @@ impl Retentions {
     /// Returns a warning that says where the file and the database disagree, and what to do. `file`
     /// is how the warning refers to the file.
     pub fn describe_conflicts(&self, file: &str) -> Option<String> {
-        if self.conflicts.is_empty() {
-            return None;
-        }
-
-        let named_count = self.conflicts.len().min(MAX_NAMED_CONFLICTS);
-        let mut list = self.conflicts[..named_count].join("; ");
-        if named_count < self.conflicts.len() {
-            list += &format!("; and {} more", self.conflicts.len() - named_count);
-        }
-
+        let list = abridged(&self.conflicts)?;
         Some(format!(
             "{file} disagrees with the services: {list}. The longer value applies. \
              Give maintenance and all services the same file, and reload them"
         ))
     }
+
+    /// Returns a warning that says which recorded retentions apply because the file lacks their
+    /// keys. `file` is how the warning refers to the file.
+    pub fn describe_missing_keys(&self, file: &str) -> Option<String> {
+        let list = abridged(&self.missing_keys)?;
+        Some(format!(
+            "{file} no longer sets a retention, so the last one applies: {list}. \
+             Write the retention that you want into the file"
+        ))
+    }
 }
 
-async fn read_recorded(
-    connection: &Connection,
-    query: Query<'_>,
-) -> Result<HashMap<String, Retention>, StoreError> {
-    let mut recorded = HashMap::new();
-    for row in connection.rows(query).await? {
-        recorded.insert(row.get("name"), Retention::from_seconds(row.get("seconds")));
+/// Joins the first items, and counts the others. None if there are no items.
+fn abridged(items: &[String]) -> Option<String> {
+    if items.is_empty() {
+        return None;
     }
-    Ok(recorded)
+
+    let named_count = items.len().min(MAX_NAMED_SETTINGS);
+    let mut list = items[..named_count].join("; ");
+    if named_count < items.len() {
+        list += &format!("; and {} more", items.len() - named_count);
+    }
+    Some(list)
 }
 
 /// Chooses between the file's values and the recorded ones, and notes where they differ.
-struct RetentionComparison {
+struct RetentionComparison<'a> {
     on_conflict: OnConflict,
-    settings: HashMap<String, Retention>,
+    recorded: &'a RecordedRetentions,
     conflicts: Vec<String>,
+    missing_keys: Vec<String>,
 }
 
-impl RetentionComparison {
+impl RetentionComparison<'_> {
     /// Chooses the value of the setting `key`.
-    fn setting(&mut self, key: &str, in_file: Retention) -> Retention {
-        let recorded = self.settings.get(key).copied();
-        self.choose(&format!("`{key}`"), in_file, recorded)
+    fn setting(&mut self, key: &str, setting: &RetentionSetting) -> Retention {
+        let subject = format!("`{key}`");
+        let recorded = self.recorded.setting(key);
+        let in_file = setting.over(recorded);
+
+        if in_file != setting.value() {
+            self.missing_keys.push(format!("{subject} stays {in_file}"));
+        }
+        self.choose(&subject, in_file, setting.ambiguous_text(), recorded)
     }
 
-    /// Chooses the value of a setting that cannot be `forever`.
-    fn duration(&mut self, key: &str, in_file: Duration) -> Duration {
-        match self.setting(key, Retention::For(in_file)) {
-            Retention::For(period) => period,
-            Retention::Forever => in_file,
+    /// Chooses the retention of a source.
+    fn source(&mut self, config: &Config, source: &Source) -> Retention {
+        let subject = format!("the retention of {}", source.name);
+        let recorded = self.recorded.source(&source.name);
+        let record = self.recorded.updated(config, source);
+        let in_file = record.retention;
+
+        if record.is_own && in_file != source.retention {
+            self.missing_keys.push(format!("{subject} stays {in_file}"));
         }
+        self.choose(
+            &subject,
+            in_file,
+            record.ambiguous_text.as_deref(),
+            recorded,
+        )
     }
 
     fn choose(
         &mut self,
         subject: &str,
         in_file: Retention,
+        ambiguous_text: Option<&str>,
         recorded: Option<Retention>,
     ) -> Retention {
         let Some(recorded) = recorded else {
             return in_file;
         };
-
-        // The recorded value was read as a floating-point number, so it can differ by a fraction of
-        // a second.
-        let is_same = recorded.seconds().map(f64::round) == in_file.seconds().map(f64::round);
-        if is_same || self.on_conflict == OnConflict::TrustFile {
+        if recorded == in_file || self.on_conflict == OnConflict::TrustFile {
             return in_file;
         }
 
+        let written = match ambiguous_text {
+            Some(text) => format!("the ambiguous `{text}`"),
+            None => in_file.to_string(),
+        };
         self.conflicts
-            .push(format!("{subject} is {in_file} instead of {recorded}"));
+            .push(format!("{subject} is {written} instead of {recorded}"));
         in_file.max(recorded)
     }
 }

@@ -4,10 +4,10 @@
 use super::error::Error;
 use super::progress::MaintenanceRun;
 use super::statements;
+use hooks_core::config::Retention;
 use hooks_core::db::FromRow;
 use hooks_core::query;
 use hooks_core::timing::day::Day;
-use std::time::Duration;
 use time::Date;
 
 /// How many rows one statement deletes. It must match the `limit` in the SQL.
@@ -35,8 +35,12 @@ impl SourceDay {
 /// deleted subscriptions that have no deliveries left.
 pub async fn purge_old_deliveries(
     run: &mut MaintenanceRun<'_>,
-    retention: Duration,
+    retention: Retention,
 ) -> Result<(), Error> {
+    let Retention::For(retention) = retention else {
+        return Ok(());
+    };
+
     let retention_seconds = retention.as_secs_f64();
     loop {
         let deleted_rows = run

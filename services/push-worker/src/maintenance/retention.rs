@@ -38,12 +38,16 @@ impl StoredSource {
     fn has_expired(
         &self,
         day_end: OffsetDateTime,
-        backlog_limit: Duration,
+        backlog_limit: Retention,
         now: OffsetDateTime,
     ) -> bool {
-        match self.retention {
+        let retention = if self.needed {
+            self.retention.max(backlog_limit)
+        } else {
+            self.retention
+        };
+        match retention {
             Retention::Forever => false,
-            Retention::For(period) if self.needed => day_end + period.max(backlog_limit) <= now,
             Retention::For(period) => day_end + period <= now,
         }
     }
@@ -69,7 +73,7 @@ pub fn plan_for(
     day_start: OffsetDateTime,
     day_end: OffsetDateTime,
     sources: &[StoredSource],
-    backlog_limit: Duration,
+    backlog_limit: Retention,
     now: OffsetDateTime,
 ) -> PartitionPlan {
     let is_droppable = if sources.is_empty() {
@@ -371,8 +375,10 @@ async fn delete_expired(
         return Ok(());
     };
 
-    let backlog_cutoff = cutoff.min(now - retentions.backlog_limit);
-    if backlog_cutoff > day_start {
+    if let Retention::For(limit) = retentions.backlog_limit
+        && let backlog_cutoff = cutoff.min(now - limit)
+        && backlog_cutoff > day_start
+    {
         run.report.expired_backlog +=
             backlog::expire(connection, run.settings, source, day_start, backlog_cutoff).await?;
     }
@@ -469,7 +475,7 @@ mod tests {
             })
             .collect();
 
-        plan_for(day_start, day_start + DAY, &sources, 14 * DAY, NOW)
+        plan_for(day_start, day_start + DAY, &sources, days(14), NOW)
     }
 
     const DROP: PartitionPlan = PartitionPlan::Drop {

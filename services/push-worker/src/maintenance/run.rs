@@ -151,7 +151,7 @@ async fn read_retentions(run: &mut MaintenanceRun<'_>) -> Result<Retentions, Err
         run.connection,
         config,
         &config.push,
-        config.audit_retention,
+        &config.audit_retention,
         run.settings.on_conflict,
     )
     .await

@@ -14,7 +14,7 @@ async fn every_statement_prepares_on_the_migrated_database() {
 
     for sql in STATEMENTS
         .iter()
-        .chain(hooks_push_api::retention::STATEMENTS)
+        .chain(hooks_core::sources::RETENTION_STATEMENTS)
     {
         connection
             .statement(*sql)

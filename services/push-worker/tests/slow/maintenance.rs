@@ -199,7 +199,7 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
         .expect("rows");
 
     let mut kept = settings();
-    kept.config.audit_retention = Retention::For(Duration::from_secs(90 * 86_400));
+    kept.config.audit_retention = Retention::For(Duration::from_secs(90 * 86_400)).into();
     let RunResult::Done(report) = maintenance::run_once(&open(&db).await, &kept)
         .await
         .expect("a round")
@@ -228,7 +228,7 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
     }
 
     let mut forever = settings();
-    forever.config.audit_retention = Retention::Forever;
+    forever.config.audit_retention = Retention::Forever.into();
     maintenance::run_once(&open(&db).await, &forever)
         .await
         .expect("a round");

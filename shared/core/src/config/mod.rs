@@ -9,6 +9,7 @@ mod managed;
 mod reader;
 mod recover;
 mod renamed;
+mod retention;
 mod source;
 mod table;
 mod values;
@@ -18,7 +19,8 @@ pub use crate::timing::duration::parse as parse_duration;
 
 pub use recover::{RecoverSettings, RecoveryProvider};
 pub use renamed::rename_advice;
-pub use source::{DedupeWindow, ManagedState, Retention, Source, check_name};
+pub use retention::{Retention, RetentionSetting};
+pub use source::{DedupeWindow, ManagedState, Source, check_name};
 pub use table::{ConfigTable, resolve as resolve_variables};
 pub use values::{Env, absolute_url, size as parse_size};
 pub use yaml::NOT_A_STRING;
@@ -158,7 +160,7 @@ pub struct Config {
     pub managed_sources: bool,
     /// The top-level `retention`. It also applies to sources that the file does not list, such as
     /// `hooks.system`.
-    pub retention: Retention,
+    pub retention: RetentionSetting,
     /// The first 16 hex digits of the file's SHA-256. `hooksctl doctor` compares it between
     /// services.
     pub hash: String,

@@ -2,7 +2,9 @@
 
 use super::table::{ConfigTable, ErrorCollector};
 use super::values::absolute_url;
-use super::{Config, DedupeWindow, ListenSetting, Retention, Service, Source, source};
+use super::{
+    Config, DedupeWindow, ListenSetting, Retention, RetentionSetting, Service, Source, source,
+};
 use crate::Secret;
 use ipnet::IpNet;
 use std::collections::BTreeMap;
@@ -22,13 +24,13 @@ impl TopLevelReader<'_> {
         let database_url = self.database_url(root);
         let listen = listen(root);
         let read_database_url = self.read_database_url(root);
+        let retention =
+            RetentionSetting::read(root, Retention::KEY, Retention::SHORTEST).unwrap_or_default();
         let defaults = source::SourceDefaults {
             body_size_limit: root.size("body_size_limit"),
             dedupe_window: root.parsed("dedupe_window", DedupeWindow::parse),
             skew_window: root.duration("skew_window").filter(|skew| !skew.is_zero()),
-            retention: root
-                .parsed("retention", Retention::parse)
-                .unwrap_or_default(),
+            retention: retention.value(),
         };
         let public_url = root.parsed("public_url", absolute_url);
         let ingest_url = root.parsed("ingest_url", absolute_url);
@@ -46,7 +48,7 @@ impl TopLevelReader<'_> {
             trusted_proxies,
             sources,
             managed_sources,
-            retention: defaults.retention,
+            retention,
             hash: String::new(),
             warnings,
             service: self.service,

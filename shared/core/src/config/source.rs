@@ -1,8 +1,8 @@
 //! The sources of `hooks.yaml`. Each is an endpoint for one provider.
 
 use super::recover::{RecoverSettings, RecoveryProvider};
+use super::retention::{Retention, RetentionSetting};
 use super::table::ConfigTable;
-use crate::timing::duration::ExactDuration;
 use crate::{FieldError, Secret};
 use serde_json::Value;
 use std::path::Path;
@@ -14,69 +14,6 @@ use uuid::Uuid;
 const MAX_NAME_BYTES: usize = 63;
 /// The settings that give a source its signing secrets. A source may use only one of them.
 const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "secret_file"];
-
-/// How long events are stored. Values are ordered by length, so `Forever` is the greatest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Retention {
-    /// Events are deleted once they are this old.
-    For(Duration),
-    /// Events are never deleted.
-    Forever,
-}
-
-impl Default for Retention {
-    fn default() -> Self {
-        Retention::For(Duration::from_hours(30 * 24))
-    }
-}
-
-/// Formats as in hooks.yaml, in the largest unit that needs no fraction.
-impl std::fmt::Display for Retention {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Retention::For(duration) => write!(f, "{}", ExactDuration::from(*duration)),
-            Retention::Forever => f.write_str("forever"),
-        }
-    }
-}
-
-impl Retention {
-    /// The setting's key in hooks.yaml, and the name under which ingest records it in the database.
-    pub const KEY: &str = "retention";
-
-    /// The retention in seconds, as the database stores it. None means forever.
-    pub fn seconds(self) -> Option<f64> {
-        match self {
-            Retention::For(duration) => Some(duration.as_secs_f64()),
-            Retention::Forever => None,
-        }
-    }
-
-    /// The reverse of [`Self::seconds`]. An invalid number means forever, so that it deletes
-    /// nothing.
-    pub fn from_seconds(seconds: Option<f64>) -> Self {
-        match seconds.map(Duration::try_from_secs_f64) {
-            Some(Ok(duration)) => Retention::For(duration),
-            Some(Err(_)) | None => Retention::Forever,
-        }
-    }
-
-    /// Parses a duration or `forever`.
-    ///
-    /// # Errors
-    /// If the text is neither, or the duration is less than a minute.
-    pub fn parse(text: &str) -> Result<Self, FieldError> {
-        if text == "forever" {
-            return Ok(Retention::Forever);
-        }
-
-        let duration = super::parse_duration(text)?;
-        if duration < Duration::from_mins(1) {
-            return Err(format!("`{text}` is too short: use at least 1m, or `forever`").into());
-        }
-        Ok(Retention::For(duration))
-    }
-}
 
 /// How long another request with the same dedupe key counts as a duplicate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -150,8 +87,11 @@ pub struct Source {
     /// How long duplicates are detected: the source's own setting, or else the window that recovery
     /// needs, the top-level setting, or one day.
     pub dedupe_window: DedupeWindow,
-    /// The source's own retention, or else the top-level one.
+    /// The source's own retention, or else the top-level one. A longer one may apply, which
+    /// [`crate::sources::RecordedRetentions`] knows.
     pub retention: Retention,
+    /// The source's own key `retention`.
+    pub own_retention: Option<RetentionSetting>,
     /// The source's own limit for a request's body, in bytes.
     pub body_size_limit: Option<u64>,
     /// The top-level `body_size_limit`, in bytes.
@@ -201,6 +141,11 @@ impl Source {
     /// Whether your own applications publish the events (`verifier: publish`).
     pub fn is_published(&self) -> bool {
         hooks_verify::is_published(&self.verifier)
+    }
+
+    /// If the source's own retention is ambiguous, the error with which commands refuse it.
+    pub fn ambiguous_retention(&self) -> Option<FieldError> {
+        self.own_retention.as_ref()?.ambiguity(Retention::KEY)
     }
 
     /// The settings of the verifier: the source's own and the top-level ones. Ingest and
@@ -268,6 +213,7 @@ impl SourceReader<'_> {
 
         let recover = self.recover(&table);
         let written_skew = table.duration("skew_window");
+        let own_retention = RetentionSetting::read(&table, Retention::KEY, Retention::SHORTEST);
 
         let source = Source {
             name: self.name.to_owned(),
@@ -279,9 +225,10 @@ impl SourceReader<'_> {
             dedupe_window: table
                 .parsed("dedupe_window", DedupeWindow::parse)
                 .unwrap_or(self.default_dedupe_window(recover.as_ref())),
-            retention: table
-                .parsed("retention", Retention::parse)
-                .unwrap_or(self.defaults.retention),
+            retention: own_retention
+                .as_ref()
+                .map_or(self.defaults.retention, RetentionSetting::value),
+            own_retention,
             body_size_limit: table.size("body_size_limit"),
             default_body_limit: self.defaults.body_size_limit,
             methods: methods(&table, &verifier),
@@ -461,7 +408,7 @@ fn secret_names(table: &ConfigTable<'_>) -> Vec<String> {
 }
 
 /// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.
-fn variable_name(value: &Value) -> Option<String> {
+pub(super) fn variable_name(value: &Value) -> Option<String> {
     let reference = value.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
     let (name, _default) = reference.split_once(":-").unwrap_or((reference, ""));
     Some(name.to_owned())

@@ -3,8 +3,9 @@
 
 use super::settings::{RetentionSettings, ServiceConfig};
 use crate::config::Service;
-use crate::db::{Pool, StoreError};
+use crate::db::{Connection, Pool, StoreError};
 use crate::query;
+use crate::sources::RecordedRetentions;
 use crate::tasks::restarting;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -30,9 +31,10 @@ crate::statements! {
          set seen_at = now(), config_hash = excluded.config_hash, revision = excluded.revision,
              has_wrong_keys = excluded.has_wrong_keys";
     RECORD_RETENTION =
-        "insert into hooks_relay.retention_settings (name, retention)
-         values ($name, make_interval(secs => $seconds))
-         on conflict (name) do update set retention = excluded.retention";
+        "insert into hooks_relay.retention_settings (name, retention, ambiguous_retention)
+         values ($name, make_interval(secs => $seconds), $ambiguous_text)
+         on conflict (name) do update
+         set retention = excluded.retention, ambiguous_retention = excluded.ambiguous_retention";
     LAST_HEARTBEAT = "update hooks_relay.service_instances set seen_at = now() where id = $id";
     REMOVE = "delete from hooks_relay.service_instances where id = $id";
 }
@@ -152,12 +154,7 @@ impl Instance {
         let connection = pool.get().await?;
 
         if *recorded != applied.retention {
-            for (name, retention) in &applied.retention {
-                let seconds = retention.seconds();
-                connection
-                    .run(query!(RECORD_RETENTION { name, seconds }))
-                    .await?;
-            }
+            record_retentions(&connection, &applied.retention).await?;
             *recorded = applied.retention.clone();
         }
 
@@ -174,4 +171,29 @@ impl Instance {
         connection.run(query).await?;
         Ok(())
     }
+}
+
+/// Records a service's retention settings, and logs those that don't apply as they are written.
+async fn record_retentions(
+    connection: &Connection,
+    settings: &RetentionSettings,
+) -> Result<(), StoreError> {
+    let recorded = RecordedRetentions::read(connection, Some(&[])).await?;
+
+    for (name, setting) in settings {
+        let retention = setting.over(recorded.setting(name));
+        let query = query!(RECORD_RETENTION {
+            name,
+            seconds: retention.seconds(),
+            ambiguous_text: setting.ambiguous_text()
+        });
+        connection.run(query).await?;
+
+        if let Some(error) = setting.ambiguity(name) {
+            log::warn!("{error}; until then, nothing is deleted by this setting");
+        } else if retention != setting.value() {
+            log::warn!("`{name}` is not set, so it stays {retention}; to shorten it, set it");
+        }
+    }
+    Ok(())
 }

@@ -1,10 +1,10 @@
 //! What the service runtime needs to know about a service's own settings.
 
-use crate::config::{Config, ReadConfig, Retention};
+use crate::config::{Config, ReadConfig, RetentionSetting};
 use std::ops::Deref;
 
 /// Retention settings, each with its key in hooks.yaml.
-pub type RetentionSettings = Vec<(&'static str, Retention)>;
+pub type RetentionSettings = Vec<(&'static str, RetentionSetting)>;
 
 /// The configuration of one service. It dereferences to the keys that all services read.
 pub trait ServiceConfig: ReadConfig + Deref<Target = Config> {

@@ -7,6 +7,7 @@
 mod binding;
 mod live;
 mod record;
+mod retention;
 mod snapshot;
 mod store;
 
@@ -15,6 +16,7 @@ mod tests;
 
 pub use binding::{SecretBinding, SecretField, fingerprint};
 pub use live::LiveSources;
+pub use retention::{RecordedRetentions, STATEMENTS as RETENTION_STATEMENTS, SourceRetention};
 pub use snapshot::{SourceEntry, SourcesSnapshot};
 
 /// How many secrets of a source can be valid at once. There is a limit because a wrong signature is

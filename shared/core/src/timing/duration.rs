@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 /// The maximum duration: 100 years, all counted as leap years.
-const MAX_DURATION: Duration = Duration::from_hours(100 * 366 * 24);
+pub(super) const MAX_DURATION: Duration = Duration::from_hours(100 * 366 * 24);
 
 /// A unit in which users write durations.
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +48,12 @@ pub struct ExactDuration {
     pub count: u64,
     /// The largest unit that divides the duration. Seconds for zero.
     pub unit: Unit,
+}
+
+impl ExactDuration {
+    pub(super) fn is_in_minutes(self) -> bool {
+        self.unit.millis == Unit::MINUTE.millis
+    }
 }
 
 impl From<Duration> for ExactDuration {

@@ -5,5 +5,6 @@ mod commit_order;
 mod failover;
 mod restore;
 mod retention;
+mod retention_settings;
 mod several_hosts;
 mod shared_server;

@@ -67,8 +67,8 @@ async fn old_rows(relay: &Relay) -> usize {
 #[tokio::test]
 async fn stale_file_deletes_nothing_until_the_services_agree() {
     let relay = relay_with_old_rows().await;
-    let short = ConfigFile::write(&keeping("1m"));
-    let conflict = "the retention of door is 1m instead of forever";
+    let short = ConfigFile::write(&keeping("60s"));
+    let conflict = "the retention of door is 60s instead of forever";
 
     let path = short.path().display().to_string();
     let doctor = relay
@@ -82,12 +82,13 @@ async fn stale_file_deletes_nothing_until_the_services_agree() {
     let doctor = relay.try_ctl_on_database(&["doctor", "--json"]).await;
     assert!(doctor.stdout.contains(conflict), "{doctor:?}");
 
-    relay.config.rewrite(&keeping("1m"));
+    relay.config.rewrite(&keeping("60s"));
     for service in relay.services() {
         service.signal(Signal::Hup);
     }
     let kept_forever = "select count(*) from (select retention from sources
-        union all select retention from retention_settings) recorded where retention is null";
+        union all select retention from retention_settings where name <> 'push.backlog_limit'
+        ) recorded where retention is null";
     relay.db.wait_for(kept_forever, "0").await;
 
     let long = ConfigFile::write(&keeping("forever"));
@@ -107,7 +108,7 @@ async fn retention_can_be_shortened_without_the_services() {
     let relay = relay_with_old_rows().await;
     relay.stop().await;
 
-    let short = ConfigFile::write(&keeping("1m"));
+    let short = ConfigFile::write(&keeping("60s"));
     maintain(&relay, "--force-retention", &short).await;
 
     assert_eq!(old_rows(&relay).await, 0);

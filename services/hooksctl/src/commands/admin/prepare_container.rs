@@ -14,17 +14,10 @@ use hooks_core::query;
 use hooks_core::secrets::key_check::{self, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::production;
+use hooks_core::timing::period;
 use hooks_http1::destination::Policy;
 use hooks_inspector_api::config::parse_heartbeat_url;
-use hooks_push_api::retention;
 use std::path::PathBuf;
-use std::time::Duration;
-
-/// The variable from which the built-in file takes the retention.
-const RETENTION: &str = "HOOKS_RETENTION";
-/// The shortest retention that the variable accepts. Somebody who writes `6m` probably means six
-/// months, and six minutes would delete their events.
-const MIN_RETENTION: Duration = Duration::from_hours(1);
 
 /// Check the settings of the all-in-one image, and migrate its database
 ///
@@ -69,7 +62,6 @@ pub(crate) async fn run(args: Args) -> Result<()> {
     if args.built_in {
         record_built_in_file(&connection, &config.hash).await?;
     }
-    check_retention_is_not_forgotten(&connection, &file_text, config.retention).await?;
     if !accepts_new_key {
         check_keys(&connection, &keyring, &config).await?;
     }
@@ -109,9 +101,10 @@ fn check_variables(file_text: &str) -> Result<()> {
     };
 
     check(
-        RETENTION,
-        is_valid_retention,
-        "a duration of at least an hour, such as 90d (m means minutes), or to forever",
+        "HOOKS_RETENTION",
+        // Like every service, the container starts with an ambiguous period, and deletes nothing.
+        |text| Retention::parse(text).is_ok() || period::is_ambiguous(text),
+        "a duration such as 90d or 6mo, or to forever",
     )?;
     check(
         "HOOKS_HEARTBEAT_URL",
@@ -122,45 +115,6 @@ fn check_variables(file_text: &str) -> Result<()> {
         "HOOKS_ALLOW_DESTINATIONS",
         |text| Policy::parse(text).is_ok(),
         "private, or to ranges with commas between them, such as 10.0.0.0/8,fd00::/8",
-    )
-}
-
-fn is_valid_retention(text: &str) -> bool {
-    match Retention::parse(text) {
-        Ok(Retention::For(duration)) => duration >= MIN_RETENTION,
-        Ok(Retention::Forever) => true,
-        Err(_) => false,
-    }
-}
-
-/// Fails if the retention is not set and its default differs from the retention that was last used
-/// with this database, because the default could delete events that the user wants to keep.
-async fn check_retention_is_not_forgotten(
-    connection: &Connection,
-    file_text: &str,
-    retention: Retention,
-) -> Result<()> {
-    let last_used = retention::last_used(connection).await?;
-    let Some(last_used) = last_used else {
-        return Ok(());
-    };
-    if last_used == retention {
-        return Ok(());
-    }
-
-    let lacks_variable = uses_variable(file_text, RETENTION) && variable(RETENTION).is_none();
-    let file: serde_yaml::Value = serde_yaml::from_str(file_text)?;
-    let forgotten = if lacks_variable {
-        RETENTION
-    } else if file[Retention::KEY].is_null() {
-        "`retention` in your hooks.yaml"
-    } else {
-        return Ok(());
-    };
-
-    bail!(
-        "this database was run with a retention of {last_used}, but {forgotten} is not set; \
-         set it to {last_used}, or to {retention} if hooks should delete events after that time"
     )
 }
 

@@ -262,15 +262,21 @@ async fn check_retention(
         connection,
         config,
         &config.push,
-        config.inspector.audit_retention,
+        &config.inspector.audit_retention,
         OnConflict::KeepLonger,
     )
     .await?;
 
-    match retentions.describe_conflicts("this hooks.yaml") {
-        Some(conflicts) => report.add(CheckResult::warning("retention", printable(&conflicts))),
-        None => Ok(()),
+    let file = "this hooks.yaml";
+    let ambiguous = config.ambiguous_periods().into_iter();
+    let warnings = ambiguous
+        .map(|error| format!("{error}. Until then, nothing is deleted by this setting"))
+        .chain(retentions.describe_conflicts(file))
+        .chain(retentions.describe_missing_keys(file));
+    for warning in warnings {
+        report.add(CheckResult::warning("retention", printable(&warning)))?;
     }
+    Ok(())
 }
 
 async fn check_sequences(connection: &Connection, report: &mut DoctorReport) -> Result<()> {

@@ -3,7 +3,7 @@
 use super::settings::SourceOptions;
 use super::{captured, report};
 use crate::args::{Global, NewSecret, value};
-use crate::client::Inspector;
+use crate::client::{EventsWouldExpire, Inspector};
 use crate::error::CommandError;
 use crate::output::confirm::{confirm, prompt};
 use crate::output::fields::time;
@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result};
 use hooks_core::config::parse_duration;
 use hooks_inspector_api::push::BulkCancel;
 use hooks_inspector_api::sources::{
-    ManagedBy, NewSource, NewSourceSecret, SourceChange, SourceStatus,
+    ChangedSource, ManagedBy, NewSource, NewSourceSecret, SourceChange, SourceStatus,
 };
 use std::path::PathBuf;
 use std::time::Duration;
@@ -49,6 +49,9 @@ pub struct AddArgs {
     /// continue.
     #[arg(long)]
     restore: bool,
+    /// Do not ask before stored events expire
+    #[arg(long, short = 'y')]
+    yes: bool,
 }
 
 impl AddArgs {
@@ -74,14 +77,19 @@ impl AddArgs {
 pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
     let verifier = args.verifier()?.to_owned();
     let inspector = global.inspector()?;
-    let new = NewSource {
+    let mut new = NewSource {
         settings: args.settings.read(Some(&verifier), &[])?,
         secret: args.secret.read()?,
         generate_secret: args.secret.generate_secret,
         restore: args.restore,
+        keep_stored_events: true,
         name: args.name,
     };
-    let result = inspector.create_source(&new).await?;
+    let result = ask_before_expiring(args.yes, async |keep_stored_events| {
+        new.keep_stored_events = keep_stored_events;
+        inspector.create_source(&new).await
+    })
+    .await?;
 
     let mut details = report::setup(&result.source);
     details.extend(report::next_step(global, &result.source));
@@ -112,6 +120,9 @@ pub struct UpdateArgs {
     /// end at once.
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
+    /// Do not ask before stored events expire
+    #[arg(long, short = 'y')]
+    yes: bool,
 }
 
 pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
@@ -128,8 +139,9 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         );
     }
 
-    let change = SourceChange {
+    let mut change = SourceChange {
         secret: value::optional_secret(args.secret_file.as_deref())?,
+        keep_stored_events: true,
         settings,
     };
 
@@ -145,13 +157,34 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         }
     }
 
-    let result = inspector.update_source(&args.name, &change).await?;
+    let result = ask_before_expiring(args.yes, async |keep_stored_events| {
+        change.keep_stored_events = keep_stored_events;
+        inspector.update_source(&args.name, &change).await
+    })
+    .await?;
     let step = if result.source.status == SourceStatus::NeedsSecret {
         report::next_step(global, &result.source)
     } else {
         None
     };
     report::print(global, &result, "Updated", step.as_slice())
+}
+
+/// Saves a source. If stored events would expire, shows their number and asks first. `save` takes
+/// the request's `keep_stored_events`.
+async fn ask_before_expiring(
+    yes: bool,
+    mut save: impl AsyncFnMut(bool) -> Result<ChangedSource>,
+) -> Result<ChangedSource> {
+    let expiry = match save(true).await {
+        Ok(result) => return Ok(result),
+        Err(error) => error.downcast::<EventsWouldExpire>()?,
+    };
+
+    note(&format!("warning: {expiry}"));
+    note("Maintenance deletes them for good, except those that a subscription still needs.");
+    confirm(yes, "Shorten the retention?")?;
+    save(false).await
 }
 
 /// Set or rotate the secret of a managed source

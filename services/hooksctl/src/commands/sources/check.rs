@@ -3,7 +3,9 @@
 use crate::args::{ConfigFile, Global};
 use crate::client::definition::{Definition, DefinitionOrigin};
 use crate::client::signing;
-use crate::database::sources::{default_config, needs_secret, verification, with_secrets};
+use crate::database::sources::{
+    default_config, needs_secret, recorded_retentions, verification, with_secrets,
+};
 use crate::discovery::ingest_url;
 use crate::error::CommandError;
 use crate::output::{
@@ -11,8 +13,8 @@ use crate::output::{
 };
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
-use hooks_core::config::{self, Config, DedupeWindow, Retention, Service, Source};
-use hooks_core::sources::SourceEntry;
+use hooks_core::config::{self, Config, ConfigError, DedupeWindow, Retention, Service, Source};
+use hooks_core::sources::{RecordedRetentions, SourceEntry};
 use hooks_core::timing::duration::ExactDuration;
 use hooks_verify::{
     Ack, DuplicatePolicy, Reason, SchemeSummary, Setup, Verifier, VerifierSettings, credentials,
@@ -69,17 +71,25 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
 
     let config = match name {
         Some(_) if !path.exists() => default_config(Service::Hooksctl)?,
-        _ => config::load::<WholeConfig>(path, Service::Hooksctl)
-            .map_err(|error| CommandError::failed(indented_prose(&error.to_string())))?,
+        _ => {
+            load(path).map_err(|error| CommandError::failed(indented_prose(&error.to_string())))?
+        }
     };
     for warning in &config.warnings {
         note(&format!("warning: {warning}"));
     }
 
+    // A file given as the argument may belong to another relay. Without the database, the file
+    // alone is checked.
+    let recorded = match &args.source {
+        Some(_) if name.is_none() => RecordedRetentions::default(),
+        _ => recorded_retentions().await.unwrap_or_default(),
+    };
+
     if let Some(name) = name
         && !config.file_sources().contains_key(name)
     {
-        return check_one_managed(global, path, name).await;
+        return check_one_managed(global, path, name, &recorded).await;
     }
 
     for source in config.file_sources().values() {
@@ -94,14 +104,15 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
         for warning in &compiled.warnings {
             note(&format!("warning: sources.{}: {warning}", source.name));
         }
-        show(global, &config, source, &compiled.verifier)?;
+        let retention = recorded.updated(&config, source).retention;
+        show(global, &config, source, &compiled.verifier, retention)?;
     }
     signing::check(path, &config)?;
 
     // Check the managed sources only without an argument, because a file given as the argument may
     // belong to another relay.
     if args.source.is_none() {
-        check_all_managed(global, &config).await?;
+        check_all_managed(global, &config, &recorded).await?;
     }
 
     let sources = counted(config.file_sources().len() as i64, "source");
@@ -109,17 +120,43 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<()> {
     Ok(())
 }
 
-async fn check_one_managed(global: &Global, path: &Path, name: &str) -> Result<()> {
+/// Reads the file. Unlike a service, this fails on an ambiguous period.
+fn load(path: &Path) -> Result<WholeConfig, ConfigError> {
+    let config: WholeConfig = config::load(path, Service::Hooksctl)?;
+
+    let errors = config.ambiguous_periods();
+    if !errors.is_empty() {
+        return Err(ConfigError::in_file(path, errors));
+    }
+    Ok(config)
+}
+
+async fn check_one_managed(
+    global: &Global,
+    path: &Path,
+    name: &str,
+    recorded: &RecordedRetentions,
+) -> Result<()> {
     let missing = || CommandError::not_found(format!("{} has no source `{name}`", path.display()));
     let definition = Definition::find_or_ask(path, name, global.inspector().ok())
         .await?
         .ok_or_else(missing)?;
+
+    let mut retention = recorded
+        .updated(&definition.config, &definition.source)
+        .retention;
+    if definition.origin == DefinitionOrigin::Inspector
+        && let Some(text) = global.inspector()?.source(name).await?.retention
+    {
+        retention = Retention::parse(&text)?;
+    }
 
     show_managed(
         global,
         &definition.config,
         &definition.source,
         &definition.settings(),
+        retention,
     )?;
     if definition.origin == DefinitionOrigin::Inspector {
         note(&format!(
@@ -133,7 +170,11 @@ async fn check_one_managed(global: &Global, path: &Path, name: &str) -> Result<(
 /// Shows every managed source.
 ///
 /// Problems are only warnings, because the exit code says whether the file can be deployed.
-async fn check_all_managed(global: &Global, config: &Config) -> Result<()> {
+async fn check_all_managed(
+    global: &Global,
+    config: &Config,
+    recorded: &RecordedRetentions,
+) -> Result<()> {
     let snapshot = with_secrets(config).await.unwrap_or_else(|error| {
         note(&format!(
             "warning: managed sources were not checked: {error}"
@@ -144,7 +185,9 @@ async fn check_all_managed(global: &Global, config: &Config) -> Result<()> {
     for (name, entry) in snapshot.iter().flat_map(|snapshot| snapshot.entries()) {
         match entry {
             SourceEntry::Defined(source) if source.managed.is_some() => {
-                match show_managed(global, config, source, &verification(source, config)) {
+                let settings = verification(source, config);
+                let retention = recorded.updated(config, source).retention;
+                match show_managed(global, config, source, &settings, retention) {
                     Err(error) if !crate::error::is_silent(&error) => {
                         note(&format!("warning: {error}"))
                     }
@@ -166,8 +209,13 @@ fn show_managed(
     config: &Config,
     source: &Source,
     settings: &VerifierSettings,
+    retention: Retention,
 ) -> Result<()> {
     let name = &source.name;
+    if let Some(error) = source.ambiguous_retention() {
+        return Err(CommandError::failed(printable(&format!("{name}: {error}"))).into());
+    }
+
     let compiled = Verifier::compile(settings)
         .map_err(|errors| signing::invalid_source(&DefinitionOrigin::Database, name, &errors))?;
 
@@ -181,16 +229,22 @@ fn show_managed(
         ));
     }
 
-    show(global, config, source, &compiled.verifier)
+    show(global, config, source, &compiled.verifier, retention)
 }
 
-fn show(global: &Global, config: &Config, source: &Source, verifier: &Verifier) -> Result<()> {
+fn show(
+    global: &Global,
+    config: &Config,
+    source: &Source,
+    verifier: &Verifier,
+    retention: Retention,
+) -> Result<()> {
     let methods: Vec<VerificationMethod> = verifier
         .summary()
         .into_iter()
         .map(|method| VerificationMethod::new(method, source))
         .collect();
-    let facts = SourceFacts::new(config, source, verifier)?;
+    let facts = SourceFacts::new(config, source, verifier, retention)?;
     if global.json {
         return line(&as_json(source, verifier, &methods, &facts).to_string());
     }
@@ -445,7 +499,12 @@ struct SourceFacts {
 }
 
 impl SourceFacts {
-    fn new(config: &Config, source: &Source, verifier: &Verifier) -> Result<Self> {
+    fn new(
+        config: &Config,
+        source: &Source,
+        verifier: &Verifier,
+        retention: Retention,
+    ) -> Result<Self> {
         let settings = source.verification(config);
         let skew =
             stale_after(&settings).map_err(|error| CommandError::usage(error.to_string()))?;
@@ -458,7 +517,7 @@ impl SourceFacts {
             response: describe_response(verifier.ack()),
             reject_status: verifier.reject_status(Reason::BadSignature),
             skew: skew.map(|skew| skew.as_secs()),
-            retention: match source.retention {
+            retention: match retention {
                 Retention::Forever => "forever".to_owned(),
                 Retention::For(time) => describe_duration(time),
             },

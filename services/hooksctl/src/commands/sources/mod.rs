@@ -122,6 +122,10 @@ async fn show(global: &Global, name: &str) -> Result<()> {
         ("URL", optional(source.url.as_deref())),
         ("Managed by", managed_by(&source)),
         ("Verifier", optional(source.verifier.as_deref())),
+        (
+            "Retention",
+            printable(source.retention.as_deref().unwrap_or_default()),
+        ),
         ("Settings", printable(&settings.join(" "))),
         ("Old secret until", old_secret_until.unwrap_or_default()),
         (

@@ -9,7 +9,9 @@ use serde_json::{Map, Value, json};
 /// The settings of a source, except its verifier.
 #[derive(clap::Args, derive_more::Debug)]
 pub struct SourceOptions {
-    /// How long events are stored, such as 7d
+    /// How long events are stored, such as 7d or 6mo
+    ///
+    /// Also `forever`. If stored events would expire, the command shows their number and asks.
     #[arg(long, value_name = "DURATION")]
     retention: Option<String>,
     /// URL that the provider calls

@@ -367,7 +367,7 @@ sources:
   a:
     verifier: github
     secret: \"\"
-    retention: 3 weeks
+    retention: 3 moons
     body_size_limit: many
   b:
     secret: x
@@ -383,7 +383,7 @@ ingest:
         "database_url: is missing",
         "sources.Bad Name: `Bad Name` is not a valid source name",
         "hooks.yaml:6: sources.a.secret: is empty",
-        "hooks.yaml:7: sources.a.retention: `3 weeks` is not a duration",
+        "hooks.yaml:7: sources.a.retention: `3 moons` is not a duration",
         "hooks.yaml:8: sources.a.body_size_limit: `many` is not a size",
         "sources.b.verifier: is missing",
         "hooks.yaml:11: sources.b.colour: unknown key",

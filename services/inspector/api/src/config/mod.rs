@@ -5,7 +5,7 @@ mod oidc;
 
 pub use oidc::OidcSettings;
 
-use hooks_core::config::{ConfigTable, Retention, Service, absolute_url};
+use hooks_core::config::{ConfigTable, RetentionSetting, Service, absolute_url};
 use hooks_core::{FieldError, Secret};
 use hooks_push_api::retention::read_audit_retention;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub struct InspectorSettings {
     /// if the page was requested over HTTPS. With `true` and plain HTTP, nobody can sign in.
     pub secure_cookies: Option<bool>,
     /// How long the audit log is kept.
-    pub audit_retention: Retention,
+    pub audit_retention: RetentionSetting,
     /// The maximum number of database connections that one process opens.
     pub max_connections: u32,
     /// Single sign-on, if it is configured.

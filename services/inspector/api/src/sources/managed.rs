@@ -56,7 +56,8 @@ source_settings! {
     /// Required for a new source. A change erases the source's secrets, its `verify_token` and
     /// `recover`.
     verifier: Value,
-    /// How long events are stored, such as `7d` or `forever`.
+    /// How long events are stored, such as `7d`, `6mo` or `forever`. The unit `m` is refused,
+    /// because it can mean months or minutes. A shorter retention also expires stored events.
     retention: String,
     /// How long a repeated event counts as a duplicate, such as `24h` or `off`.
     dedupe_window: String,
@@ -126,6 +127,10 @@ pub struct NewSource {
     /// Reuse the name of a deleted source. Its tokens, members and subscriptions then get the new
     /// events.
     pub restore: bool,
+    /// Respond with 409 and the number of events if the retention would expire stored events.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub keep_stored_events: bool,
     /// The settings of the source. `verifier` is required.
     #[serde(flatten)]
     pub settings: SourceSettings,
@@ -139,7 +144,13 @@ impl NewSource {
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
         check_names(
             &members,
-            &["name", "secret", "generate_secret", "restore"],
+            &[
+                "name",
+                "secret",
+                "generate_secret",
+                "restore",
+                "keep_stored_events",
+            ],
             SourceSettings::NAMES,
         )?;
 
@@ -148,6 +159,7 @@ impl NewSource {
             secret: optional(&mut members, "secret")?,
             generate_secret: optional(&mut members, "generate_secret")?.unwrap_or(false),
             restore: optional(&mut members, "restore")?.unwrap_or(false),
+            keep_stored_events: optional(&mut members, "keep_stored_events")?.unwrap_or(false),
             settings: SourceSettings::parse(members)?,
         })
     }
@@ -162,6 +174,10 @@ pub struct SourceChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[debug(skip)]
     pub secret: Option<String>,
+    /// Respond with 409 and the number of events if the retention would expire stored events.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub keep_stored_events: bool,
     /// The settings to change.
     #[serde(flatten)]
     pub settings: SourceSettings,
@@ -173,7 +189,11 @@ impl SourceChange {
     /// # Errors
     /// Names a member that is unknown or has the wrong type, without its value.
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
-        check_names(&members, &["secret"], SourceSettings::NAMES)?;
+        check_names(
+            &members,
+            &["secret", "keep_stored_events"],
+            SourceSettings::NAMES,
+        )?;
 
         // `secret` is allowed only together with `recover`. Otherwise it is left in `members`, so
         // that `SourceSettings::parse` rejects it.
@@ -185,6 +205,7 @@ impl SourceChange {
 
         Ok(Self {
             secret,
+            keep_stored_events: optional(&mut members, "keep_stored_events")?.unwrap_or(false),
             settings: SourceSettings::parse(members)?,
         })
     }

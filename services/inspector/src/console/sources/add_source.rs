@@ -105,6 +105,7 @@ fn parse_form(context: &RequestContext, values: &Pairs) -> Result<NewSource, Err
         secret: secret_form::pasted_secret(&needed_values),
         generate_secret: needed_values.flag("generate_secret"),
         restore: values.flag("restore"),
+        keep_stored_events: true,
         settings: SourceSettings::parse(settings)?,
     })
 }

@@ -18,13 +18,12 @@ use crate::ui::list_address::ListAddress;
 use crate::ui::wording::counted;
 use crate::ui::wording::{Tone, date_and_age, prose, time_ago};
 use hooks_core::config::{Retention, SYSTEM_SOURCE};
+use hooks_core::timing::duration::ExactDuration;
 use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::sources::{Handshake, ManagedBy, RejectedRequest, Source, SourceStatus};
 use maud::{Markup, html};
 use time::OffsetDateTime;
-
-const SECONDS_PER_DAY: u64 = 86_400;
 
 /// The "Connection" panel on a source's page. It holds only what the caller may see.
 pub struct ConnectionPanel<'a> {
@@ -82,8 +81,8 @@ impl<'a> ConnectionPanel<'a> {
                     @if has_provider { dt { "Signature" } dd { (signature(source)) } }
                     @if is_admin && !is_built_in { dt { "Rejected" } dd { (self.rejected()) } }
                     (recovery::fact(context, source, self.recovery.as_ref()))
-                    @if is_admin && let Some(definition) = context.state.source(&source.name) {
-                        dt { "Retention" } dd { (retention_text(definition.retention)) }
+                    @if let Some(retention) = &source.retention {
+                        dt { "Retention" } dd { (retention_text(retention)) }
                     }
                     dt { "Managed" } dd { (management(source)) }
                 }
@@ -201,13 +200,14 @@ fn protection_text(source: &Source) -> &'static str {
     }
 }
 
-fn retention_text(retention: Retention) -> String {
-    match retention {
-        Retention::For(time) if time.as_secs().is_multiple_of(SECONDS_PER_DAY) => {
-            counted((time.as_secs() / SECONDS_PER_DAY) as i64, "day")
+fn retention_text(retention: &str) -> String {
+    match Retention::parse(retention) {
+        Ok(Retention::For(period)) => {
+            let exact = ExactDuration::from(period);
+            counted(exact.count as i64, exact.unit.name)
         }
-        Retention::For(_) => retention.to_string(),
-        Retention::Forever => "Forever".to_owned(),
+        Ok(Retention::Forever) => "Forever".to_owned(),
+        Err(_) => retention.to_owned(),
     }
 }
 

@@ -282,6 +282,7 @@ fn parse_form(provider: Preset, form: &Pairs) -> SourceChange {
     };
     SourceChange {
         secret: text("signing_secret"),
+        keep_stored_events: true,
         settings: SourceSettings {
             recover: Some(setting),
             ..SourceSettings::default()

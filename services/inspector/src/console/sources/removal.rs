@@ -13,7 +13,7 @@ use crate::ui::fields::button;
 use crate::ui::form_errors::form_again;
 use crate::ui::layout::status_line;
 use crate::ui::wording::{Tone, grouped, prose};
-use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
+use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceSettings, SourceStatus};
 use maud::{Markup, html};
 
 /// What deleting does to a managed source that hooks.yaml overrides.
@@ -137,7 +137,11 @@ pub(crate) async fn restore(context: RequestContext) -> Result<Response, Error> 
         ("verifier", &verifier),
         ("restore", "1"),
     ]);
-    let settings = source.settings.unwrap_or_default();
+    // Without the setting, the source keeps the retention that its events have now.
+    let settings = SourceSettings {
+        retention: None,
+        ..source.settings.unwrap_or_default()
+    };
     let new = NewSource {
         name: source.name,
         restore: true,

@@ -8,14 +8,19 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::sources::api::sources::{describe, last_runs};
 use crate::sources::managed;
+use crate::ui::confirm::Confirmation;
 use crate::ui::fields::Field;
 use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::icons::styled_icon;
-use crate::ui::layout::{csrf, detail};
+use crate::ui::layout::{csrf, detail, sentence};
 use hooks_ingest_api::recovery::Recovery;
+use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
+
+/// The field with which the user confirms that stored events expire.
+const EXPIRE: &str = "expire";
 
 /// How a setting is written in the form. An empty field restores the default.
 #[derive(Debug, Clone, Copy)]
@@ -49,7 +54,7 @@ const COMMON: &[Setting] = &[
         name: "retention",
         kind: FieldKind::Text,
         label: "Retention",
-        hint: "Such as 7d or forever.",
+        hint: "Such as 7d, 6mo or forever.",
     },
     Setting {
         name: "expect_every",
@@ -243,7 +248,10 @@ pub(crate) async fn save(context: RequestContext) -> Result<Response, Error> {
     let values = context.form()?;
 
     let update = async {
-        let change = SourceChange::parse(changes(&source, &values))?;
+        let change = SourceChange {
+            keep_stored_events: !values.flag(EXPIRE),
+            ..SourceChange::parse(changes(&source, &values))?
+        };
         managed::update(&context, &source.name, change).await
     };
     match update.await {
@@ -251,6 +259,9 @@ pub(crate) async fn save(context: RequestContext) -> Result<Response, Error> {
             "{}?done=changed",
             path(&source.name)
         ))),
+        Err(error) if error.code() == ErrorCode::EventsWouldExpire => form_again(error, |error| {
+            confirm_expiry(&source, &values, error).respond(&context)
+        }),
         Err(error) if is_editable(&context, &source) => {
             let runs = last_runs(&context, &*context.connection().await?, &source.name).await?;
             form_again(error, |error| {
@@ -258,6 +269,38 @@ pub(crate) async fn save(context: RequestContext) -> Result<Response, Error> {
             })
         }
         Err(error) => Err(error),
+    }
+}
+
+/// Asks whether stored events may expire, and then sends the form's `values` again.
+fn confirm_expiry(source: &Source, values: &Pairs, error: &Error) -> Confirmation {
+    let errors = &FormErrors::default();
+    let fields = html! {
+        input type="hidden" name=(EXPIRE) value="true";
+        @for Setting { name, kind, label, .. } in COMMON.iter().chain(RARE) {
+            @if let Some(value) = values.get(name) {
+                @if matches!(kind, FieldKind::Secret) {
+                    @let hint = "Enter it again, because pages never show it.";
+                    (secret_form::field(name, label, hint).input(errors))
+                } @else {
+                    input type="hidden" name=(name) value=(value);
+                }
+            }
+        }
+    };
+
+    Confirmation {
+        question: format!("Delete old events of {}?", source.name),
+        consequence: html! {
+            (sentence(&error.to_string()))
+            " Maintenance deletes them for good, except those that a subscription still needs."
+        },
+        fields,
+        action: settings_path(&source.name),
+        back: settings_path(&source.name),
+        button: Some("Save and delete them".to_owned()),
+        loses_data: true,
+        ..Confirmation::default()
     }
 }
 
@@ -327,7 +370,7 @@ fn form(context: &RequestContext, source: &Source, values: &Pairs, errors: &Form
     let (flags, texts): (Vec<&Setting>, Vec<&Setting>) = common.iter().partition(is_flag);
 
     html! { form.options.card method="post" action=(settings_path(&source.name)) {
-        div.columns { @for setting in texts { (common_field(context, setting, values, errors)) } }
+        div.columns { @for setting in texts { (common_field(context, source, setting, values, errors)) } }
         @for Setting { name, label, hint, .. } in flags { label.option {
             span { b { (label) } " " span.quiet { (hint) } }
             input type="checkbox" role="switch" name=(name) value="true" checked[values.flag(name)];
@@ -348,6 +391,7 @@ fn form(context: &RequestContext, source: &Source, values: &Pairs, errors: &Form
 /// The field for `retention` or `expect_every`. Its placeholder says what applies if it is empty.
 fn common_field(
     context: &RequestContext,
+    source: &Source,
     setting: &Setting,
     values: &Pairs,
     errors: &FormErrors,
@@ -361,9 +405,18 @@ fn common_field(
             .input(errors);
     }
 
-    let default = context.state.config.retention.to_string();
-    let hint = format!("{} The default is {default}.", setting.hint);
-    field.hint(&hint).placeholder(&default).input(errors)
+    // A retention that was recorded earlier may apply instead of the default.
+    let default = context.state.config.retention.value().to_string();
+    let is_set = stored_values(source).has(setting.name);
+    let (remark, placeholder) = match &source.retention {
+        Some(current) if !is_set && *current != default => {
+            (format!("It stays {current} until you set it."), current)
+        }
+        _ => (format!("The default is {default}."), &default),
+    };
+
+    let hint = format!("{} {remark}", setting.hint);
+    field.hint(&hint).placeholder(placeholder).input(errors)
 }
 
 fn fields(settings: &[Setting], values: &Pairs, errors: &FormErrors) -> Markup {

@@ -291,7 +291,8 @@ pub(crate) async fn read(
     }
 
     if is_admin {
-        let recorded = RecordedRetentions::read(db, only.as_ref().map(std::slice::from_ref)).await?;
+        let recorded =
+            RecordedRetentions::read(db, only.as_ref().map(std::slice::from_ref)).await?;
         for source in &mut sources {
             let name = &source.name;
             let retention = recorded.in_effect(&state.config, name, state.source(name));

@@ -6,6 +6,7 @@
 //! services use the change.
 
 mod checks;
+mod retention;
 mod rollout;
 
 pub use checks::{SecretUse, secret_use};
@@ -18,7 +19,7 @@ use crate::http::error::Error;
 use checks::{CheckOutcome, SecretRequest, SourceDraft};
 use hooks_core::config::{SYSTEM_SOURCE, check_name};
 use hooks_core::db::{Connection, PooledConnection, transaction};
-use hooks_core::sources::{SecretBinding, SecretField};
+use hooks_core::sources::{SecretBinding, SecretField, SourceRetention};
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::audit::AuditAction;
@@ -69,7 +70,7 @@ impl ChangeSummary {
 ///
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the name is not free, there are too
-/// many sources, or managed sources are turned off.
+/// many sources, managed sources are turned off, or events that are to be kept would expire.
 pub(crate) async fn create(
     context: &RequestContext,
     mut new: NewSource,
@@ -85,10 +86,11 @@ pub(crate) async fn create(
         ));
     }
 
+    retention::normalise(&mut new.settings)?;
     if new.restore && new.settings.retention.is_none() {
         // The default retention could delete the events that the source still has.
         let db = context.connection().await?;
-        let last_retention = store::last_retention(&db, name, config.retention).await?;
+        let last_retention = store::last_retention(&db, name, config.retention.value()).await?;
         new.settings.retention = last_retention.map(Some);
     }
 
@@ -98,7 +100,15 @@ pub(crate) async fn create(
 
     commit(context, name, async |db| {
         let is_restored = check_vacancy(db, name, new.restore).await?;
-        save(context, db, &draft).await?;
+        let record = retention::decide(
+            context,
+            db,
+            &draft.source,
+            &new.settings,
+            new.keep_stored_events,
+        )
+        .await?;
+        save(context, db, &draft, &record).await?;
         if let Some(secret) = &secret {
             add_secret(context, db, &draft, secret, NO_OVERLAP).await?;
         }
@@ -130,17 +140,19 @@ pub(crate) async fn create(
 ///
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the source is in hooks.yaml or
-/// deleted, or would change to or from `publish`.
+/// deleted, would change to or from `publish`, or events that are to be kept would expire.
 pub(crate) async fn update(
     context: &RequestContext,
     name: &str,
     SourceChange {
         secret,
-        settings: change,
+        keep_stored_events,
+        settings: mut change,
     }: SourceChange,
 ) -> Result<ChangedSource, Error> {
     let config = &context.state.config;
     check_managed(context, name)?;
+    retention::normalise(&mut change)?;
 
     commit(context, name, async |db| {
         // The audit log gets only the names, because values such as `public_url` may contain a
@@ -168,16 +180,23 @@ pub(crate) async fn update(
                 return Err(deleted_error(name));
             }
 
-            let before = store::last_retention(db, name, config.retention).await?;
-            change_last_retention(context, db, name, &change).await?;
-            let after = store::last_retention(db, name, config.retention).await?;
+            let before = store::last_retention(db, name, config.retention.value()).await?;
+            change_last_retention(context, db, name, &change, keep_stored_events).await?;
+            let after = store::last_retention(db, name, config.retention.value()).await?;
             summary.is_unchanged = before == after;
             return Ok(summary);
         };
 
         let draft = SourceDraft::read(config, name, Some(&stored), &change)?;
-        summary.is_unchanged = secret.is_none() && draft.is_same_as(&stored);
-        summary.warnings = replace(context, db, &stored, &draft, secret.as_deref()).await?;
+        let before = store::last_retention(db, name, config.retention.value()).await?;
+        let record =
+            retention::decide(context, db, &draft.source, &change, keep_stored_events).await?;
+        summary.warnings =
+            replace(context, db, &stored, &draft, &record, secret.as_deref()).await?;
+
+        // Unsetting a key that is already missing can still shorten the recorded retention.
+        let after = store::last_retention(db, name, config.retention.value()).await?;
+        summary.is_unchanged = secret.is_none() && draft.is_same_as(&stored) && before == after;
         Ok(summary)
     })
     .await
@@ -190,6 +209,7 @@ async fn replace(
     db: &Connection,
     stored: &StoredSource,
     draft: &SourceDraft,
+    record: &SourceRetention,
     secret: Option<&str>,
 ) -> Result<Vec<String>, Error> {
     let CheckOutcome {
@@ -217,7 +237,7 @@ async fn replace(
         check_current_secret(context, db, stored, secret).await?;
     }
 
-    save(context, db, draft).await?;
+    save(context, db, draft, record).await?;
     if let Some(secret) = &secret {
         add_secret(context, db, draft, secret, NO_OVERLAP).await?;
     }
@@ -493,6 +513,7 @@ async fn change_last_retention(
     db: &Connection,
     name: &str,
     change: &SourceSettings,
+    keep_stored_events: bool,
 ) -> Result<(), Error> {
     let retention_text = change.retention.clone().flatten();
     let mut settings = Map::new();
@@ -506,12 +527,25 @@ async fn change_last_retention(
         .config
         .read_managed(name, &json!("publish"), &settings)
         .map_err(checks::first_error)?;
-    Ok(store::set_retention(db, name, source.retention, retention_text.as_deref()).await?)
+    let record = retention::decide(context, db, &source, change, keep_stored_events).await?;
+    Ok(store::set_retention(db, name, record.retention, retention_text.as_deref()).await?)
 }
 
 /// Stores a draft, with its new API key for `recover` and its new verify token, if it has them.
-async fn save(context: &RequestContext, db: &Connection, draft: &SourceDraft) -> Result<(), Error> {
-    store::save(db, &draft.source, &draft.verifier_text, &draft.settings).await?;
+async fn save(
+    context: &RequestContext,
+    db: &Connection,
+    draft: &SourceDraft,
+    record: &SourceRetention,
+) -> Result<(), Error> {
+    store::save(
+        db,
+        &draft.source,
+        &draft.verifier_text,
+        &draft.settings,
+        record,
+    )
+    .await?;
 
     if let Some(key) = &draft.new_recover_key {
         let sealed = key

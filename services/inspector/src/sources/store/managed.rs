@@ -5,8 +5,10 @@ use hooks_core::config::{RecoverSettings, Retention, Source};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
+use hooks_core::sources::SourceRetention;
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
+use std::time::Duration;
 use tokio_postgres::types::Json;
 
 hooks_core::statements! {
@@ -39,10 +41,10 @@ hooks_core::statements! {
 
     /// Sets the retention of a deleted source. `$retention_text` is the setting, such as `7d`.
     SET_RETENTION =
-        "insert into hooks_relay.sources as existing (name, retention)
-         values ($name, make_interval(secs => $retention_seconds))
+        "insert into hooks_relay.sources as existing (name, retention, has_own_retention)
+         values ($name, make_interval(secs => $retention_seconds), true)
          on conflict (name) do update
-         set retention = excluded.retention,
+         set retention = excluded.retention, has_own_retention = true, ambiguous_retention = null,
              settings = case
                  when existing.verifier is null then existing.settings
                  else existing.settings - 'retention'
@@ -50,6 +52,13 @@ hooks_core::statements! {
              end";
 
     LAST_RETENTION = include_str!("managed_last_retention.sql");
+
+    /// Counts a source's events that are older than `$age_seconds`, up to `$limit`.
+    COUNT_OLDER =
+        "select count(*) from (
+             select from hooks_relay.events
+             where source = $name and received_at < now() - make_interval(secs => $age_seconds)
+             limit $limit) older";
 
     /// Marks a source as deleted. A trigger erases its secrets.
     DELETE =
@@ -155,6 +164,7 @@ pub(crate) async fn save(
     source: &Source,
     verifier: &str,
     settings: &Map<String, Value>,
+    record: &SourceRetention,
 ) -> Result<(), StoreError> {
     let Locations {
         credentials,
@@ -162,13 +172,15 @@ pub(crate) async fn save(
     } = Locations::from_verifier(&source.verifier);
 
     let settings = Json(settings);
-    let retention_seconds = source.retention.seconds();
+    let retention_seconds = record.retention.seconds();
     let expect_every_seconds = source.expect_every.map(|every| every.as_secs_f64());
     let query = query!(SAVE {
         name: source.name,
         verifier,
         settings,
         retention_seconds,
+        has_own_retention: record.is_own,
+        ambiguous_retention: record.ambiguous_text,
         paused: source.paused,
         expect_every_seconds,
         credentials,
@@ -211,6 +223,21 @@ pub(crate) async fn last_retention(
         default_seconds
     });
     Ok(db.find_value(query).await?)
+}
+
+/// How many of a source's events are older than `age`. Stops counting at `limit`.
+pub(crate) async fn count_older(
+    db: &Connection,
+    name: &str,
+    age: Duration,
+    limit: i64,
+) -> Result<i64, StoreError> {
+    let query = query!(COUNT_OLDER {
+        name,
+        age_seconds: age.as_secs_f64(),
+        limit
+    });
+    Ok(db.value(query).await?)
 }
 
 pub(crate) async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {

@@ -1,6 +1,6 @@
 -- The last retention of a source, written as a setting. No row if it just had the default. A
 -- retention of null means forever.
-select case when retention is null then 'forever'
+select case when retention is null or ambiguous_retention is not null then 'forever'
             when seconds % 86400 = 0 then seconds / 86400 || 'd'
             when seconds % 3600 = 0 then seconds / 3600 || 'h'
             else seconds || 's' end as value

@@ -172,9 +172,18 @@ pub fn effect(file: &Value) -> Result<String, Vec<FieldError>> {
 
     // Remove what is stored as written. The verifiers and subscriptions show its effect.
     config.push.subscriptions = None;
+    for setting in [
+        &mut config.common.retention,
+        &mut config.push.history,
+        &mut config.push.backlog_limit,
+        &mut config.inspector.audit_retention,
+    ] {
+        *setting = setting.value().into();
+    }
     let mut sources = config.file_sources().clone();
     for source in sources.values_mut() {
         source.verifier = Value::Null;
+        source.own_retention = None;
         source.ack = None;
         source.reject = None;
         source.default_skew = None;

@@ -1,0 +1,159 @@
+//! The settings that say how long data is kept.
+
+use super::source::variable_name;
+use super::table::ConfigTable;
+use crate::FieldError;
+use crate::timing::period;
+use std::time::Duration;
+
+/// How long data is stored. Values are ordered by length, so `Forever` is the greatest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Retention {
+    /// Data is deleted once it is this old.
+    For(Duration),
+    /// Data is never deleted.
+    Forever,
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Retention::For(Duration::from_hours(30 * 24))
+    }
+}
+
+/// Formats as in hooks.yaml.
+impl std::fmt::Display for Retention {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Retention::For(duration) => f.write_str(&period::write(*duration)),
+            Retention::Forever => f.write_str("forever"),
+        }
+    }
+}
+
+impl Retention {
+    /// The setting's key in hooks.yaml, and the name under which ingest records it in the database.
+    pub const KEY: &str = "retention";
+
+    /// The shortest retention of events and of the audit log.
+    pub const SHORTEST: Duration = Duration::from_mins(1);
+
+    /// The retention in seconds, as the database stores it. None means forever.
+    pub fn seconds(self) -> Option<f64> {
+        match self {
+            Retention::For(duration) => Some(duration.as_secs_f64()),
+            Retention::Forever => None,
+        }
+    }
+
+    /// The reverse of [`Self::seconds`]. An invalid number means forever, so that it deletes
+    /// nothing.
+    pub fn from_seconds(seconds: Option<f64>) -> Self {
+        // Settings have whole milliseconds, which a floating-point number only comes close to.
+        match seconds.map(|seconds| (seconds * 1000.0).round()) {
+            Some(millis) if millis >= 0.0 => Retention::For(Duration::from_millis(millis as u64)),
+            Some(_) | None => Retention::Forever,
+        }
+    }
+
+    /// Parses a retention of events: a [period] or `forever`.
+    ///
+    /// # Errors
+    /// If the text is neither, or the period is ambiguous or less than a minute.
+    pub fn parse(text: &str) -> Result<Self, FieldError> {
+        Self::parse_at_least(text, Self::SHORTEST)
+    }
+
+    fn parse_at_least(text: &str, shortest: Duration) -> Result<Self, FieldError> {
+        if text == "forever" {
+            return Ok(Retention::Forever);
+        }
+
+        let duration = period::parse(text)?;
+        if duration < shortest {
+            let shortest = period::write(shortest);
+            return Err(
+                format!("`{text}` is too short: use at least {shortest}, or `forever`").into(),
+            );
+        }
+        Ok(Retention::For(duration))
+    }
+}
+
+/// What a configuration says about a retention. [`crate::sources::RecordedRetentions`] knows which
+/// retention then applies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RetentionSetting {
+    /// Somebody has chosen this value.
+    Written(Retention),
+    /// The key is missing, or its environment variable is. This default never shortens a recorded
+    /// retention.
+    Default(Retention),
+    /// The text, such as `6m`, can mean months or minutes. That is not an error, because services
+    /// must start with it, but nothing is deleted by it.
+    Ambiguous(String),
+}
+
+impl Default for RetentionSetting {
+    fn default() -> Self {
+        Self::Default(Retention::default())
+    }
+}
+
+impl From<Retention> for RetentionSetting {
+    fn from(retention: Retention) -> Self {
+        Self::Written(retention)
+    }
+}
+
+impl RetentionSetting {
+    /// Reads a key whose period must be at least `shortest`. None if it is missing or invalid.
+    pub fn read(table: &ConfigTable<'_>, key: &'static str, shortest: Duration) -> Option<Self> {
+        let variable = table.raw(key).and_then(variable_name);
+        let lacks_variable =
+            variable.is_some_and(|name| table.env()(&name).is_none_or(|value| value.is_empty()));
+
+        table.parsed(key, |text| {
+            if period::is_ambiguous(text) {
+                return Ok(Self::Ambiguous(text.to_owned()));
+            }
+
+            let retention = Retention::parse_at_least(text, shortest)?;
+            if lacks_variable {
+                Ok(Self::Default(retention))
+            } else {
+                Ok(Self::Written(retention))
+            }
+        })
+    }
+
+    /// The retention by this setting alone, whatever the database has recorded.
+    pub fn value(&self) -> Retention {
+        match self {
+            Self::Written(retention) | Self::Default(retention) => *retention,
+            Self::Ambiguous(_) => Retention::Forever,
+        }
+    }
+
+    /// The retention that this setting leaves in place of the `recorded` one.
+    pub fn over(&self, recorded: Option<Retention>) -> Retention {
+        match (self, recorded) {
+            (Self::Default(default), Some(recorded)) => recorded.max(*default),
+            _ => self.value(),
+        }
+    }
+
+    /// The text of the setting, if it is ambiguous.
+    pub fn ambiguous_text(&self) -> Option<&str> {
+        match self {
+            Self::Ambiguous(text) => Some(text),
+            Self::Written(_) | Self::Default(_) => None,
+        }
+    }
+
+    /// If the setting is ambiguous, the error with which commands refuse it. `path` is its key.
+    pub fn ambiguity(&self, path: &str) -> Option<FieldError> {
+        let text = self.ambiguous_text()?;
+        Some(FieldError::new(path, period::describe_readings(text)))
+    }
+}
