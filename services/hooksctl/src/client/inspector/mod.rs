@@ -12,6 +12,8 @@ mod problems;
 mod sources;
 mod subscriptions;
 
+pub use sources::EventsWouldExpire;
+
 use super::Endpoint;
 use hooks_core::Secret;
 

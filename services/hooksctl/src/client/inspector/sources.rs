@@ -13,6 +13,11 @@ use hooks_inspector_api::sources::{
 };
 use reqwest::Method;
 
+/// The inspector changed nothing, because stored events would expire. The text has their number.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct EventsWouldExpire(String);
+
 impl Inspector {
     pub async fn sources(&self) -> Result<Vec<Source>> {
         self.pages(&["api", "sources"], &NoParameters {}, "sources")?
@@ -32,6 +37,9 @@ impl Inspector {
 
         match self.try_send(request).await? {
             Ok(response) => self.parse(response).await,
+            Err(rejection) if rejection.code == Some(ErrorCode::EventsWouldExpire) => {
+                Err(EventsWouldExpire(rejection.message).into())
+            }
             Err(mut rejection) => {
                 if rejection.code == Some(ErrorCode::SourceDeleted) {
                     rejection.message += "\n  To reuse the name, add --restore.";
@@ -43,7 +51,15 @@ impl Inspector {
 
     pub async fn update_source(&self, name: &str, change: &SourceChange) -> Result<ChangedSource> {
         let url = self.url(&["api", "sources", name]);
-        self.patch(url, change, &about(name)).await
+        let request = self.api_request(Method::PATCH, url)?.json(change);
+
+        match self.try_send(request).await? {
+            Ok(response) => self.parse(response).await,
+            Err(rejection) if rejection.code == Some(ErrorCode::EventsWouldExpire) => {
+                Err(EventsWouldExpire(rejection.message).into())
+            }
+            Err(rejection) => Err(rejection.explain(self, &about(name))),
+        }
     }
 
     pub async fn set_source_secret(
