@@ -39,7 +39,10 @@ pub async fn apply_limit(
 ) -> Result<(), Error> {
     let connection = run.connection;
     let source = &day.source;
-    let Some(period) = day.before(connection, expiry.backlog_cutoff(source)).await? else {
+    let Some(period) = day
+        .before(connection, expiry.backlog_cutoff(source))
+        .await?
+    else {
         return Ok(());
     };
     if !kept::is_any_needed(run, std::slice::from_ref(&period)).await? {

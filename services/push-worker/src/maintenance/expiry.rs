@@ -164,9 +164,15 @@ mod tests {
         let now = datetime!(2030-03-31 10:00 UTC);
 
         for (retention, expected) in [
-            (Retention::For(7 * DAY), Some(datetime!(2030-03-24 0:00 UTC))),
+            (
+                Retention::For(7 * DAY),
+                Some(datetime!(2030-03-24 0:00 UTC)),
+            ),
             (Retention::For(DAY), Some(datetime!(2030-03-30 0:00 UTC))),
-            (Retention::For(DAY / 24), Some(datetime!(2030-03-31 9:00 UTC))),
+            (
+                Retention::For(DAY / 24),
+                Some(datetime!(2030-03-31 9:00 UTC)),
+            ),
             (Retention::Forever, None),
         ] {
             assert_eq!(event_cutoff(retention, now), expected, "{retention}");

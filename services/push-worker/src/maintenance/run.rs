@@ -173,7 +173,7 @@ pub async fn read_retentions(
         connection,
         config,
         &config.push,
-        config.audit_retention,
+        &config.audit_retention,
         settings.on_conflict,
     )
     .await
@@ -194,7 +194,10 @@ async fn purge_tables(
         + purge(run, query!(statements::PURGE_LISTENERS)).await?;
     run.report.handshakes = purge(run, query!(statements::PURGE_HANDSHAKES)).await?;
 
-    let accounts = run.connection.row(query!(statements::PURGE_ACCOUNTS { now })).await;
+    let accounts = run
+        .connection
+        .row(query!(statements::PURGE_ACCOUNTS { now }))
+        .await;
     if let Some(row) = run.tolerate("accounts", accounts)? {
         run.report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
     }

@@ -111,7 +111,11 @@ async fn release(args: TaskArgs) -> TaskResult {
             subscription.name, subscription.events
         );
     }
-    if plan.subscriptions.iter().all(|released| released.events == 0) {
+    if plan
+        .subscriptions
+        .iter()
+        .all(|released| released.events == 0)
+    {
         return Ok(Some("nothing to release".to_owned()));
     }
     confirm(&args, "They will never be delivered. Delete them for good?")?;
@@ -131,13 +135,21 @@ async fn catch_up(args: TaskArgs) -> TaskResult {
         minute_text(plan.now()),
         plan.events
     );
-    confirm(&args, &format!("Is it really {} in UTC?", plan.now().date()))?;
+    confirm(
+        &args,
+        &format!("Is it really {} in UTC?", plan.now().date()),
+    )?;
 
     summary(plan.apply(&connection, &schedule.settings).await?)
 }
 
 fn minute_text(time: OffsetDateTime) -> String {
-    format!("{} {:02}:{:02} UTC", time.date(), time.hour(), time.minute())
+    format!(
+        "{} {:02}:{:02} UTC",
+        time.date(),
+        time.hour(),
+        time.minute()
+    )
 }
 
 /// Continues with `--yes`, or if the operator agrees on the terminal.

@@ -134,7 +134,10 @@ async fn days_after_a_kept_event_are_neither_counted_nor_left_in_the_search_inde
 
     maintain(&rig).await;
 
-    let stored = rig.db.query_one("select count_after('render', 0)", &[]).await;
+    let stored = rig
+        .db
+        .query_one("select count_after('render', 0)", &[])
+        .await;
     assert_eq!(stored.get::<_, i64>(0), 2);
     let blocks = "select array_agg(last_sequence order by last_sequence) from search_terms";
     let blocks: Vec<i64> = rig.db.query_one(blocks, &[]).await.get(0);

@@ -50,7 +50,10 @@ pub async fn run(connection: &Connection) -> MaintenanceReport {
     run_with(connection, &settings()).await
 }
 
-pub async fn run_with(connection: &Connection, settings: &MaintenanceSettings) -> MaintenanceReport {
+pub async fn run_with(
+    connection: &Connection,
+    settings: &MaintenanceSettings,
+) -> MaintenanceReport {
     match maintenance::run_once(connection, settings)
         .await
         .expect("a round of maintenance")

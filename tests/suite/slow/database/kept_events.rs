@@ -58,7 +58,15 @@ async fn given_up_events_are_reported_every_day_and_can_still_be_delivered() {
     db.wait_for_alerts(&alerts("problem.reminder"), "1").await;
 
     relay.receiver.respond("/shop", Script::status(200));
-    let retry = ["deliveries", "retry", "-s", "shop", "--state", "given-up", "--yes"];
+    let retry = [
+        "deliveries",
+        "retry",
+        "-s",
+        "shop",
+        "--state",
+        "given-up",
+        "--yes",
+    ];
     relay.ctl(&retry).await;
     let delivered = "select count(*) from deliveries where state = 'delivered'";
     db.wait_for(delivered, "2").await;
@@ -102,10 +110,16 @@ async fn release_asks_and_works_on_a_full_disk() {
     client.batch_execute(FULL_DISK).await.expect("a full disk");
 
     let unknown = run_job(&relay, &["--release", "shpo", "--yes"]).await;
-    assert!(unknown.stderr.contains("no subscription named"), "{unknown:?}");
+    assert!(
+        unknown.stderr.contains("no subscription named"),
+        "{unknown:?}"
+    );
 
     let asked = run_job(&relay, &["--release", "shop"]).await;
-    assert!(asked.stderr.contains("past their retention: 3"), "{asked:?}");
+    assert!(
+        asked.stderr.contains("past their retention: 3"),
+        "{asked:?}"
+    );
     assert!(asked.stderr.contains("add --yes"), "{asked:?}");
     relay.db.wait_for(STORED, "3").await;
 

@@ -6,5 +6,6 @@ mod failover;
 mod kept_events;
 mod restore;
 mod retention;
+mod retention_settings;
 mod several_hosts;
 mod shared_server;

@@ -295,7 +295,9 @@ async fn every_kind_of_problem_has_a_case() {
         .expect("the kinds");
     let kinds: BTreeSet<&str> = kinds.iter().filter_map(|kind| kind.as_str()).collect();
 
-    let cases = [INDEPENDENT, MISCONFIGURED, RETENTION, OUTAGES].into_iter().flatten();
+    let cases = [INDEPENDENT, MISCONFIGURED, RETENTION, OUTAGES]
+        .into_iter()
+        .flatten();
     assert_eq!(
         kinds,
         cases.map(|case| case.kind).chain(["other"]).collect()
