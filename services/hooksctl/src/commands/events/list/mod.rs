@@ -75,9 +75,9 @@ pub struct ListArgs {
     /// Only in this state, such as retrying
     ///
     /// One of `waiting`, `retrying`, `given-up`, `delivered`, `cancelled` and `replaced`. `backlog`
-    /// means waiting or retrying, and `failures` means retrying or given up. `undelivered` finds
-    /// what a subscription lacks, and `none` finds events without deliveries. With --subscription,
-    /// only its state counts.
+    /// means waiting or retrying, and `failures` means retrying or given up. `unreadable` finds
+    /// what a filter could not read, `undelivered` all that a subscription lacks, and `none` events
+    /// without deliveries. With --subscription, only its state counts.
     #[arg(
         long,
         value_parser = one_of(&EventState::ALL),

@@ -90,6 +90,17 @@ types:
     label: duration
     about: A whole number with the unit `ms`, `s`, `m`, `h` or `d`, such as `90s` or `1h30m`.
     schema: {anyOf: [{type: string, pattern: '^(0|([0-9]+(ms|s|m|h|d))+)$'}, {const: 0}, *variable]}
+  period:
+    label: period
+    about: >-
+      How long data is kept: a whole number with a unit, such as `12h`, `30 days`, `4w`, `6mo` or `1y`. A month has 30 days, and a
+      year has 365. `m` is refused, because it can mean months or minutes, so write `mo` or `min`.
+    schema:
+      anyOf:
+        - type: string
+          pattern: '^(0|([0-9]+ *(ms|s|(sec|second|min|minute|hr|hour|day|wk|week|mo|month|yr|year)s?|h|d|w|y) *)+)$'
+        - {const: 0}
+        - *variable
   size:
     label: size
     about: A number of bytes, or a number with a unit, such as `512KiB`, `1MiB` or `25MB`.
@@ -231,13 +242,13 @@ sections:
           The address at which providers reach ingest, if it has its own, such as a tunnel's. The addresses of sources begin
           with it, and some schemes sign it.
       retention:
-        type: duration
+        type: period
         values: [forever]
         default: 30d
         read_by: [ingest, push-worker]
         in_place: true
         about: >-
-          How long events are [stored](../guides/retention.md), at least `1m`. It applies to `hooks.system` and to every
+          How long events are [stored](../guides/retention.md), at least `60s`. It applies to `hooks.system` and to every
           source without its own.
       dedupe_window:
         type: duration
@@ -343,11 +354,11 @@ sections:
         default: [POST, PUT]
         about: The accepted HTTP methods, in capital letters. Others get 405. [Some presets](verifiers.md#methods) add to the default.
       retention:
-        type: duration
+        type: period
         values: [forever]
         otherwise: top-level value
         read_by: [ingest, push-worker]
-        about: How long this source's events are stored, at least `1m`.
+        about: How long this source's events are stored, at least `60s`.
       dedupe_window:
         type: duration
         values: ["off"]
@@ -475,7 +486,8 @@ sections:
         default: 5d
         about: Disables a subscription that has failed for this long without a success. Allow for an outage over a weekend.
       history:
-        type: duration
+        type: period
+        values: [forever]
         default: 30d
         about: The retention of finished deliveries and their attempts. You cannot retry deleted ones.
       record_error_responses:
@@ -487,12 +499,12 @@ sections:
           Stores up to 1,024 bytes of each error response, for all subscriptions without their own
           `recorded_response_bytes`, and for `hooksctl forward`. Responses can contain personal data.
       backlog_limit:
-        type: duration
-        default: 60d
+        type: period
+        values: [forever]
+        default: forever
         about: >-
           How long events are stored, even beyond their retention, if a subscription has not received them. Then
-          `backlog.expired` reports them. The default is twice the top-level `retention` and at least `7d`; with
-          `forever`, it is `7d`.
+          `backlog.expired` reports them.
       maintenance_every:
         unstable: true
         type: duration
@@ -743,10 +755,10 @@ sections:
           Marks cookies as `Secure`. `auto` does so if the page was requested over HTTPS. With `true` and plain HTTP,
           nobody can sign in.
       audit_retention:
-        type: duration
+        type: period
         values: [forever]
         default: 400d
-        about: The retention of the audit log, at least `1m`. The default covers a yearly audit.
+        about: The retention of the audit log, at least `60s`. The default covers a yearly audit.
       max_connections:
         unstable: true
         type: integer
