@@ -81,8 +81,8 @@ const EVENTS: &[SystemEvent] = &[
     SystemEvent {
         kind: "backlog.expired",
         when: "Events have reached `push.backlog_limit` before the subscription received them. \
-            `deliveries` counts those that had an open delivery, and `events` those that had \
-            none yet.",
+            `deliveries` counts those that had an open or given-up delivery, and `events` those \
+            that had none.",
         subject: SUBSCRIPTION,
         count: 120,
         data: r#"{"source": "github", "deliveries": 20, "events": 100}"#,

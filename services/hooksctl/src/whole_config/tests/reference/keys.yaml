@@ -503,8 +503,8 @@ sections:
         values: [forever]
         default: forever
         about: >-
-          How long events are stored, even beyond their retention, if a subscription has not received them. Then
-          `backlog.expired` reports them.
+          The age at which expired events are deleted even though a subscription has not received them, or has given them
+          up. `backlog.expired` then reports them.
       maintenance_every:
         unstable: true
         type: duration
