@@ -3,7 +3,7 @@
 use crate::engine::{docker, try_docker};
 use crate::stack::{Stack, tag};
 
-/// The image tag of the previous release, or of this build while no release has been tagged.
+/// The image tag of the previous release.
 pub const PREVIOUS: &str = "previous";
 /// The image tag of the last build of 1.x.
 pub const RELEASE_1_2: &str = "1.2.0";
