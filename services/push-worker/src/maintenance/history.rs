@@ -91,12 +91,14 @@ pub async fn purge_search_of_deleted_events(
     period: &Period,
 ) -> Result<(), Error> {
     let day = Day(period.day.day);
+    let day_start = day.start();
+    let day_end = day.end();
     let query = query!(statements::PURGE_SEARCH_OF_DELETED {
         source: period.source,
         last_sequence: period.last_sequence,
         day: day.0,
-        day_start: day.start(),
-        day_end: day.end()
+        day_start,
+        day_end
     });
     run.connection.run(query).await?;
     Ok(())

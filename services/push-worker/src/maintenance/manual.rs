@@ -35,13 +35,14 @@ impl CatchUp {
 
         let mut events = 0;
         for period in expiry.periods(connection).await? {
+            let limit_before = expiry.backlog_cutoff(&period.source);
             let query = query!(statements::COUNT_DELETABLE {
                 source: period.source,
                 received_from: period.from,
                 received_before: period.before,
                 first_sequence: period.first_sequence,
                 last_sequence: period.last_sequence,
-                limit_before: expiry.backlog_cutoff(&period.source)
+                limit_before
             });
             events += connection.value::<i64>(query).await?;
         }

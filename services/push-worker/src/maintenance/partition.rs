@@ -169,10 +169,12 @@ async fn try_drop(
     let lock = format!("begin; lock table hooks_relay.{name} in access exclusive mode");
     connection.batch_execute(&lock).await?;
 
+    let day_start = partition.start();
+    let day_end = partition.end();
     let query = query!(statements::DAY_IS_NEEDED {
         day: partition.day,
-        day_start: partition.start(),
-        day_end: partition.end(),
+        day_start,
+        day_end,
         released
     });
     if connection.value(query).await? {

@@ -103,10 +103,12 @@ async fn stored_sources(
     expired: &[SourceDay],
 ) -> Result<HashSet<String>, Error> {
     let sources: Vec<&str> = expired.iter().map(|day| day.source.as_str()).collect();
+    let day_start = partition.start();
+    let day_end = partition.end();
     let query = query!(statements::SOURCES_OF_DAY {
         sources,
-        day_start: partition.start(),
-        day_end: partition.end()
+        day_start,
+        day_end
     });
     let stored: Vec<String> = connection.column(query).await?;
     Ok(stored.into_iter().collect())

@@ -161,13 +161,16 @@ pub async fn count_after(connection: &Connection, source: &str, after: i64) -> R
         return Ok(0);
     };
 
+    let day_start = span.day.start();
+    let day_end = span.day.end();
+    let day_last = span.last_sequence.unwrap_or(i64::MAX);
     let query = query!(COUNT_AFTER {
         source,
         first,
         day: span.day.0,
-        day_start: span.day.start(),
-        day_end: span.day.end(),
-        day_last: span.last_sequence.unwrap_or(i64::MAX)
+        day_start,
+        day_end,
+        day_last
     });
     connection.value(query).await
 }
