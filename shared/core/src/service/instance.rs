@@ -182,10 +182,12 @@ async fn record_retentions(
 
     for (name, setting) in settings {
         let retention = setting.over(recorded.setting(name));
+        let seconds = retention.seconds();
+        let ambiguous_text = setting.ambiguous_text();
         let query = query!(RECORD_RETENTION {
             name,
-            seconds: retention.seconds(),
-            ambiguous_text: setting.ambiguous_text()
+            seconds,
+            ambiguous_text
         });
         connection.run(query).await?;
 

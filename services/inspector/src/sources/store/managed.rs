@@ -232,9 +232,10 @@ pub(crate) async fn count_older(
     age: Duration,
     limit: i64,
 ) -> Result<i64, StoreError> {
+    let age_seconds = age.as_secs_f64();
     let query = query!(COUNT_OLDER {
         name,
-        age_seconds: age.as_secs_f64(),
+        age_seconds,
         limit
     });
     Ok(db.value(query).await?)
