@@ -30,13 +30,16 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: format workflows dependencies lint
+          - steps: format workflows scripts dependencies lint
           - steps: tests scale
           - steps: programs guides clients
           - steps: browser api
           - steps: containers
     steps:
       - uses: actions/checkout@v4
+        with:
+          # `scripts` reads in the history which files are new.
+          fetch-depth: 0
       - uses: ./.github/actions/steps
         with:
           steps: ${{ matrix.steps }}
