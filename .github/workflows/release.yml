@@ -141,6 +141,7 @@ jobs:
     env:
       VERSION: ${{ needs.prepare.outputs.version }}
       IMAGE: ${{ needs.prepare.outputs.image }}
+      IMAGE_NAMES: ingest subscribe push-worker inspector hooksctl all-in-one
       REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
     steps:
       - uses: actions/checkout@v4
@@ -203,13 +204,13 @@ jobs:
           TOKEN: ${{ github.token }}
       - name: Build the images, and push them for a tag
         run: |
-          for name in ingest subscribe push-worker inspector hooksctl all-in-one; do
+          for name in $IMAGE_NAMES; do
             docker buildx build --file deploy/Dockerfile --target "$name" --build-arg BINARIES=archive \
               --platform linux/amd64,linux/arm64 --sbom=true --tag "$IMAGE-$name:$VERSION" \
               --label "org.opencontainers.image.source=$REPOSITORY" \
               --label "org.opencontainers.image.version=$VERSION" \
               --label "org.opencontainers.image.revision=$GITHUB_SHA" \
-              --output "type=image,state=$PUSH" .
+              --output "type=image,push=$PUSH" .
           done
         env:
           PUSH: ${{ github.event_name == 'push' }}
@@ -221,6 +222,17 @@ jobs:
           helm push "target/publish/hooks-chart-$VERSION.tgz" "oci://$IMAGE/charts"
         env:
           TOKEN: ${{ github.token }}
+
+      # A build also succeeds if it has uploaded nothing, so ask the registry.
+      - name: Look up the images and the chart for a tag
+        if: github.event_name == 'push'
+        run: |
+          for name in $IMAGE_NAMES; do
+            docker buildx imagetools inspect --raw "$IMAGE-$name:$VERSION" > target/index.json
+            jq --exit-status '["amd64", "arm64"] - [.manifests[].platform.architecture] == []' target/index.json ||
+              { echo "$IMAGE-$name:$VERSION lacks a platform" >&2; exit 1; }
+          done
+          helm show chart "oci://$IMAGE/charts/hooks" --version "$VERSION"
 
       # Last, so that a release never names images that do not exist.
       - if: github.event_name == 'push'
