@@ -25,7 +25,7 @@ const MAX_PAGE_EVENTS: i64 = 100;
 /// How many events to fetch in advance, without their large bodies.
 const PREFETCHED_EVENTS: usize = 8;
 /// A restore or a failover skips at least this many sequence numbers (`raise_heads` in the schema).
-const MIN_GAP: i64 = 1_000_000;
+pub(super) const MIN_GAP: i64 = 1_000_000;
 
 /// A part of an export.
 #[derive(Debug)]

@@ -3,21 +3,21 @@
 use crate::args::period::parse_after;
 use crate::args::{Global, Where};
 use crate::client::stream::{
-    Comment, Connected, Message, MessageBody, MissedEvents, ReaderOptions, StreamItem, StreamQueue,
+    CatchUp, Comment, Connected, Message, MessageBody, MissedEvents, ReaderOptions, StreamItem,
+    StreamQueue,
 };
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::fields::time;
-use crate::output::{
-    EventLines, Screen, compact_excerpt, counted, hooksctl, printable, stdout_is_terminal,
-    with_commands,
-};
+use crate::output::{EventLines, Screen, compact_excerpt, counted, printable, stdout_is_terminal};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use console::{Alignment, pad_str};
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _, select_all};
 use hooks_core::Secret;
 use hooks_push_api::settings::StartPosition;
+use hooks_subscribe_api::json_line::escape_non_ascii;
+use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -26,10 +26,9 @@ const SIZE_WIDTH: usize = "1023.9 KiB".len();
 
 /// Print events as they arrive
 ///
-/// Begins with the stored events, except those whose signatures have expired:
-/// `hooksctl events list` has them all. Several sources have one connection each. Sources of
-/// another deployment need its token: set HOOKS_SOURCE_TOKENS=SOURCE=TOKEN,… and --all follows
-/// them, too.
+/// Begins with the stored events, whatever their age, and misses none when it has to reconnect.
+/// Several sources have one connection each. Sources of another deployment need its token: set
+/// HOOKS_SOURCE_TOKENS=SOURCE=TOKEN,… and --all follows them, too.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]
@@ -89,7 +88,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
             },
             source: source.clone(),
             filter: args.matching.filter.clone(),
-            include_stale: false,
+            catch_up: CatchUp::List,
         };
         streams.push(follow(options, args.after));
     }
@@ -198,7 +197,7 @@ impl Tail {
         }
 
         if self.screen.json {
-            return self.screen.line(&message.to_json()?);
+            return self.screen.line(&event_json(message)?);
         }
         self.screen.cut_line(&event_line(&mut self.lines, message))
     }
@@ -218,20 +217,6 @@ impl Tail {
         };
 
         match item {
-            StreamItem::Comment(Comment::Skipped(MissedEvents { count, first, last })) => {
-                self.move_to(source, *last);
-                let text = format!(
-                    "{} left out, because the signature has expired: {source}/{}",
-                    counted(*count as i64, "event"),
-                    Ranges::from(*first..=*last)
-                );
-                let list = hooksctl!(
-                    "events list {source} --after {} --before {}",
-                    first - 1,
-                    last + 1
-                );
-                self.screen.note(&with_commands(&text, &[("", &list)]));
-            }
             StreamItem::Comment(Comment::Expired(MissedEvents { count, first, last })) => {
                 self.move_to(source, *last);
                 let events = counted(*count as i64, "event");
@@ -267,6 +252,14 @@ impl Tail {
             _ => {}
         }
     }
+}
+
+/// The event as the stream has it, even if it was fetched with its deliveries and duplicates.
+fn event_json(message: &Message) -> serde_json::Result<String> {
+    let mut event: Map<String, Value> = serde_json::from_str(&message.to_json()?)?;
+    event.shift_remove("deliveries");
+    event.shift_remove("duplicates");
+    serde_json::to_string(&event).map(escape_non_ascii)
 }
 
 fn event_line(lines: &mut EventLines, message: &Message) -> String {

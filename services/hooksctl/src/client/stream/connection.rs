@@ -95,11 +95,40 @@ impl StreamConnection {
         filter: Option<&Filter>,
         forward_target: Option<&str>,
     ) -> Result<Self> {
-        let mut request = stream_request(endpoint, source, since, filter)?;
+        let since = since.to_string();
+        let mut request = stream_request(endpoint, source, &[("since", &since)], filter)?;
         if let Some(target) = forward_target {
             request = request.header(TARGET_HEADER, target);
         }
+        Self::send(endpoint, source, request).await
+    }
 
+    /// Connects after the newest event, and returns that event's sequence too. Such a stream has no
+    /// initial backfill, so it sends every later event, even a stale one.
+    pub async fn open_live(
+        endpoint: &Endpoint,
+        source: &str,
+        filter: Option<&Filter>,
+    ) -> Result<(Self, i64)> {
+        let query = [("since", "latest"), ("notices", "1")];
+        let request = stream_request(endpoint, source, &query, filter)?;
+        let mut connection = Self::send(endpoint, source, request).await?;
+
+        // The first message is the notice `start`, whose id is the stream's cursor.
+        loop {
+            match connection.next_frame().await {
+                Ok(Frame::Message { id: Some(id), .. }) => return Ok((connection, id)),
+                Ok(_) => {}
+                Err(end) => return Err(CommandError::unreachable(end.to_string()).into()),
+            }
+        }
+    }
+
+    async fn send(
+        endpoint: &Endpoint,
+        source: &str,
+        request: reqwest::RequestBuilder,
+    ) -> Result<Self> {
         let Ok(result) = tokio::time::timeout(HEAD_TIMEOUT, request.send()).await else {
             let message = format!(
                 "the subscribe service at {} does not respond within {} s",
@@ -129,10 +158,17 @@ impl StreamConnection {
     /// The next message or comment.
     pub async fn next(&mut self) -> Result<StreamItem, ConnectionEnd> {
         loop {
-            while let Some(frame) = self.parser.next_frame() {
-                if let Some(item) = parse_frame(&self.source, frame) {
-                    return Ok(item);
-                }
+            let frame = self.next_frame().await?;
+            if let Some(item) = parse_frame(&self.source, frame) {
+                return Ok(item);
+            }
+        }
+    }
+
+    async fn next_frame(&mut self) -> Result<Frame, ConnectionEnd> {
+        loop {
+            if let Some(frame) = self.parser.next_frame() {
+                return Ok(frame);
             }
 
             let bytes = self.read().await?;
@@ -175,12 +211,11 @@ impl StreamConnection {
 fn stream_request(
     endpoint: &Endpoint,
     source: &str,
-    since: impl Display,
+    query: &[(&str, &str)],
     filter: Option<&Filter>,
 ) -> Result<reqwest::RequestBuilder> {
     let mut url = endpoint.url(&["subscribe", source]);
-    url.query_pairs_mut()
-        .append_pair("since", &since.to_string());
+    url.query_pairs_mut().extend_pairs(query);
 
     let mut request = endpoint
         .request(reqwest::Method::GET, url)?

@@ -13,4 +13,4 @@ pub use message::{Message, MessageBody};
 // Only `dev` parses a stream by itself.
 #[cfg(unix)]
 pub use parser::{Frame, Parser};
-pub use reader::{ReaderOptions, StreamQueue, reconnect_delay};
+pub use reader::{CatchUp, ReaderOptions, StreamQueue, reconnect_delay};

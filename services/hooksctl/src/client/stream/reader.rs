@@ -4,6 +4,7 @@
 //! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
 use super::connection::{Connected, StreamConnection, StreamItem};
+use crate::client::subscribe::MIN_GAP;
 use crate::client::{Endpoint, range_query};
 use crate::error::{Exit, ExitExt as _};
 use anyhow::Result;
@@ -29,10 +30,21 @@ pub struct ReaderOptions {
     pub source: String,
     /// The events to read. `None` selects all.
     pub filter: Option<Filter>,
-    /// Whether to fetch missed events separately, so that the server does not skip stale ones.
-    pub include_stale: bool,
+    pub catch_up: CatchUp,
     /// The origin of the target's URL, for a forwarder that reports its results.
     pub forward_target: Option<String>,
+}
+
+/// How a reader gets the events that were stored while it wasn't connected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CatchUp {
+    /// From the stream's initial backfill, which skips stale events.
+    Backfill,
+    /// From the list, whatever their age. Those that are stored while the reader connects still
+    /// come from the backfill.
+    ListThenBackfill,
+    /// Only from the list, so that no event is ever skipped as stale.
+    List,
 }
 
 /// An item on its way from the reader to the queue's owner.
@@ -164,46 +176,49 @@ impl StreamReader {
         }
     }
 
-    /// Opens the stream at the current position.
-    ///
-    /// Requests the newest sequence first. It shows how far the reader is behind, and it turns
-    /// `latest` into a number, so that no event is missed between two connections.
+    /// Opens the stream, and finds out how far the reader is behind.
     async fn connect(&mut self) -> Result<(StreamConnection, Connected)> {
         let ReaderOptions {
             endpoint,
             source,
             filter,
-            include_stale,
+            catch_up,
             forward_target,
-        } = &self.options;
-        let newest = endpoint.newest(source).await?;
-        let cursor = match self.position {
-            StartPosition::After(sequence) => sequence,
-            StartPosition::Latest => newest,
-        };
-        self.position = StartPosition::After(cursor);
+        } = self.options.clone();
+        let filter = filter.as_ref();
 
-        let since = if *include_stale {
-            cursor.max(newest)
+        let (connection, newest) = if catch_up == CatchUp::List {
+            StreamConnection::open_live(&endpoint, &source, filter).await?
         } else {
-            cursor
+            let newest = endpoint.newest(&source).await?;
+            let mut since = self.fix_cursor(newest);
+            if catch_up == CatchUp::ListThenBackfill {
+                since = since.max(newest);
+            }
+
+            let target = forward_target.as_deref();
+            let opening = StreamConnection::open(&endpoint, &source, since, filter, target);
+            (opening.await?, newest)
         };
-        let connection = StreamConnection::open(
-            endpoint,
-            source,
-            since,
-            filter.as_ref(),
-            forward_target.as_deref(),
-        )
-        .await?;
 
         let connected = Connected {
-            cursor,
+            cursor: self.fix_cursor(newest),
             newest,
             is_reconnect: self.is_lost && self.has_connected,
             wanted_reports: connection.wanted_reports,
         };
         Ok((connection, connected))
+    }
+
+    /// Returns the position as a number. `latest` becomes `newest` for good, so that no event is
+    /// missed between two connections.
+    fn fix_cursor(&mut self, newest: i64) -> i64 {
+        let cursor = match self.position {
+            StartPosition::After(sequence) => sequence,
+            StartPosition::Latest => newest,
+        };
+        self.position = StartPosition::After(cursor);
+        cursor
     }
 
     /// Passes everything on until the connection ends. Returns the reason for its end.
@@ -216,14 +231,23 @@ impl StreamReader {
         self.is_lost = false;
         self.enqueue(StreamItem::Connected(connected)).await?;
 
-        if self.options.include_stale
-            && let Err(error) = self.fetch(connected.cursor, connected.newest).await?
+        let Connected { cursor, newest, .. } = connected;
+        if self.options.catch_up != CatchUp::Backfill
+            && let Err(error) = self.fetch(cursor, newest).await?
         {
             return Some(format!("{error:#}"));
         }
 
+        // A live stream doesn't know the cursor, so the server can't notice that it is ahead.
+        if self.options.catch_up == CatchUp::List && cursor > newest {
+            self.enqueue(StreamItem::Comment(Comment::AheadOfLog))
+                .await?;
+        }
+
         loop {
             match connection.next().await {
+                Ok(StreamItem::Message(message))
+                    if message.moves_cursor && message.sequence <= cursor => {}
                 Ok(item) => self.enqueue(item).await?,
                 Err(end) => return Some(end.to_string()),
             }
@@ -346,6 +370,14 @@ async fn find_expired(
     // first missing event is erased rather than deleted, none of the later ones has expired.
     if endpoint.is_erased(source, first).await? {
         return Ok(None);
+    }
+
+    // A failover or a restore skips numbers. Retention would have deleted the cursor's event too.
+    if first_stored - first >= MIN_GAP {
+        let at_cursor = range_query(&(cursor..=cursor));
+        if endpoint.first(source, at_cursor).await?.is_some() {
+            return Ok(None);
+        }
     }
 
     let last = first_stored - 1;

@@ -10,8 +10,8 @@ use super::reporter::ResultReporter;
 use super::unaccepted::UnacceptedEvents;
 use crate::client::Endpoint;
 use crate::client::stream::{
-    Comment, Connected, Message, MissedEvents, ReaderOptions, SleepAwareInstant, StreamItem,
-    StreamQueue, reconnect_delay,
+    CatchUp, Comment, Connected, Message, MissedEvents, ReaderOptions, SleepAwareInstant,
+    StreamItem, StreamQueue, reconnect_delay,
 };
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::forwarding::suggestion::FreshSignature;
@@ -114,11 +114,16 @@ impl ForwardRun {
     /// Delivers the events of the stream. Returns only if an error ends the command.
     pub async fn follow(&mut self, start: StartPosition) -> Result<()> {
         self.draw_status();
+        let catch_up = if self.forwarder.signs() {
+            CatchUp::ListThenBackfill
+        } else {
+            CatchUp::Backfill
+        };
         let options = ReaderOptions {
             endpoint: self.endpoint.clone(),
             source: self.source.clone(),
             filter: self.filter.clone(),
-            include_stale: self.forwarder.signs(),
+            catch_up,
             forward_target: self
                 .reporter
                 .as_ref()
