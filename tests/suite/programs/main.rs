@@ -5,6 +5,7 @@ mod groups;
 mod idle;
 mod managed;
 mod metrics;
+mod paging_example;
 mod proxies;
 mod restore;
 mod send_again;
