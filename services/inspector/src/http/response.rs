@@ -1,7 +1,7 @@
 //! A response that can cross threads, unlike actix's own.
 
 use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::{Stream, TryStreamExt as _};
 use serde::Serialize;
 use std::pin::Pin;
 
@@ -53,10 +53,19 @@ impl Response {
             .body(Body::Page(super::invisible::reveal(page.into_string())))
     }
 
+    /// A response whose body is sent as it is produced. An error cuts the connection, so that the
+    /// client knows that the body is incomplete.
     pub fn stream(
         content_type: &str,
         chunks: impl Stream<Item = Result<Bytes, std::io::Error>> + Send + 'static,
     ) -> Self {
+        // On an error, actix drops what it has not written yet, which can include the response's
+        // head. It writes whenever the body is pending, so yield once before failing.
+        let chunks = chunks.or_else(|error| async {
+            tokio::task::yield_now().await;
+            Err(error)
+        });
+
         Self::empty(200)
             .with_header("Content-Type", content_type)
             .body(Body::Stream(Box::pin(chunks)))

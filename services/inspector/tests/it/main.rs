@@ -45,6 +45,7 @@ mod sign_in;
 mod sign_in_links;
 mod source_pages;
 mod statements;
+mod streamed_responses;
 mod subscription_form;
 mod tokens;
 mod users;
