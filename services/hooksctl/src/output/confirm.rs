@@ -28,7 +28,8 @@ pub fn confirm_on_terminal(yes: bool, question: &str) -> Result<()> {
     confirm(yes || !has_terminal(), question)
 }
 
-fn has_terminal() -> bool {
+/// Whether somebody can be asked.
+pub fn has_terminal() -> bool {
     std::io::stdin().is_terminal() && stderr_is_terminal()
 }
 

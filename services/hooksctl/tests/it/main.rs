@@ -17,6 +17,7 @@ mod explain_file;
 mod explain_rejected;
 mod export;
 mod filters_test;
+mod first_subscription;
 mod foreign_folder;
 mod forward;
 mod forward_reports;

@@ -320,7 +320,11 @@ async fn suggested_commands_get_a_sample_with_a_wrong_secret_to_a_github_handler
     let url = handler.url("/webhooks");
     let add = ["subscriptions", "add", "github", &url, "--name", "app"];
     let added = project.run(&add).await.expect_success();
-    follow(&project, &added.stderr).await;
+    let (first_test, _offer) = added
+        .stderr
+        .split_once("github has stored 1 event")
+        .expect("an offer of the stored event");
+    follow(&project, first_test).await;
 
     let delivered = ["deliveries", "list", "--state", "delivered"];
     let listed = project.run(&delivered).await.expect_success();

@@ -109,6 +109,27 @@ pub struct SourceDetail {
     pub rate: Vec<Point>,
     /// The state of the source's recovery. Null without `recover`, and for members.
     pub recovery: Option<Recovery>,
+    /// The stored events that its first subscription would skip by default. Null if there are none,
+    /// or if the source has a subscription.
+    pub unsent: Option<UnsentEvents>,
+}
+
+/// The events that a source has stored while it had no subscription.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema, FromRow)]
+pub struct UnsentEvents {
+    /// They follow this sequence, so a subscription gets them if this is its `start`. It is 0,
+    /// unless a deleted subscription has dealt with earlier events.
+    pub after: i64,
+    /// How many there are.
+    pub count: i64,
+}
+
+impl UnsentEvents {
+    /// The sentence with which commands and pages offer these events.
+    pub fn describe(&self, source: &str) -> String {
+        let events = crate::quantity::counted(self.count, "event");
+        format!("{source} has stored {events} that no subscription has received.")
+    }
 }
 
 /// A provider's challenge to confirm the URL, and how ingest responded.

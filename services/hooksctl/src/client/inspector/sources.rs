@@ -9,7 +9,7 @@ use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::push::{FilterPreview, FilterPreviewQuery};
 use hooks_inspector_api::sources::{
     ChangedSource, Listener, ListenerQuery, NewSource, NewSourceSecret, RejectedRequestDetail,
-    Source, SourceChange, SourceDetail,
+    Source, SourceChange, SourceDetail, UnsentEvents,
 };
 use reqwest::Method;
 
@@ -71,10 +71,17 @@ impl Inspector {
     }
 
     pub async fn recovery(&self, name: &str) -> Result<Recovery> {
-        let source: SourceDetail = self
-            .get(self.url(&["api", "sources", name]), &about(name))
-            .await?;
-        Ok(source.recovery.unwrap_or_default())
+        Ok(self.source_detail(name).await?.recovery.unwrap_or_default())
+    }
+
+    /// The stored events that a source's first subscription would skip.
+    pub async fn unsent_events(&self, name: &str) -> Result<Option<UnsentEvents>> {
+        Ok(self.source_detail(name).await?.unsent)
+    }
+
+    async fn source_detail(&self, name: &str) -> Result<SourceDetail> {
+        let url = self.url(&["api", "sources", name]);
+        self.get(url, &about(name)).await
     }
 
     pub async fn listeners(&self, source: &str) -> Result<Vec<Listener>> {

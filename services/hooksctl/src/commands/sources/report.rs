@@ -71,6 +71,12 @@ pub fn print(
 pub fn setup(source: &Source) -> Vec<String> {
     let url = source.url.clone().unwrap_or_else(|| local_url(source));
     let mut lines = vec![format!("  URL   {}", printable(&url))];
+    // Beside `dev`, `next_step` suggests `forward` instead.
+    if source.subscriptions == 0 && ingest_url().is_none() {
+        let add = hooksctl!("subscriptions add {} URL", printable(&source.name));
+        let subscribe = labelled_command("First subscribe your handler", &add.needs(Role::Admin));
+        lines.push(format!("\n{subscribe}"));
+    }
     if verifier(source).is_some_and(has_handshakes) {
         lines.push(format!("\n{HANDSHAKE_NOTE}"));
     }

@@ -2,6 +2,7 @@
 
 use super::masks::UrlPaths;
 use super::plan::{Declaration, PlanStep, plan};
+use super::stored_events::StoredEvents;
 use crate::args::Global;
 use crate::client::Inspector;
 use crate::client::definition::is_published;
@@ -17,7 +18,7 @@ use hooks_core::FieldError;
 use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_http1::PemSettings;
-use hooks_inspector_api::push::{SettingsChange, SubscriptionWithSecret};
+use hooks_inspector_api::push::{SettingsChange, Subscription, SubscriptionWithSecret};
 use hooks_outgoing::script::{self, Runner};
 use hooks_push_api::SigningScheme;
 use hooks_push_api::declared;
@@ -32,6 +33,9 @@ use std::path::{Path, PathBuf};
 /// --prune. A secret in the file applies when the subscription is created; later, use
 /// `subscriptions set-secret`. Generated secrets are printed once. Only this command expands the
 /// variables and reads the files in `push.subscriptions`.
+///
+/// If a source gets its first subscriptions and they have no `start`, the command asks whether to
+/// send them the stored events. With --yes, it prints how to do that.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -117,10 +121,43 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     }
 
     confirm(args.yes, "Apply these changes?")?;
+
+    // Ask before the first change, after which a source's other subscriptions would not be first.
+    let may_ask = !args.yes && !global.json;
+    let mut decided = Vec::new();
     for step in changes {
-        apply(global, &inspector, step).await?;
+        let stored = offer_stored_events(&inspector, &config, step, may_ask).await?;
+        decided.push((step, stored));
+    }
+
+    for (step, stored) in decided {
+        apply(global, &inspector, step, stored).await?;
     }
     Ok(())
+}
+
+/// Offers the stored events, if the step creates a subscription whose entry has no `start`.
+async fn offer_stored_events(
+    inspector: &Inspector,
+    config: &WholeConfig,
+    step: &PlanStep,
+    may_ask: bool,
+) -> Result<StoredEvents> {
+    match step {
+        PlanStep::Create { subscription } | PlanStep::Replace { subscription, .. }
+            if !has_key(config, subscription.name(), "start") =>
+        {
+            let source = &subscription.desired.source;
+            StoredEvents::offer(inspector, source, subscription.name(), may_ask).await
+        }
+        _ => Ok(StoredEvents::NotOffered),
+    }
+}
+
+/// Whether the file sets this key for the subscription `name`, instead of leaving its default.
+fn has_key(config: &WholeConfig, name: &str, key: &str) -> bool {
+    let subscriptions = config.push.subscriptions.as_ref();
+    subscriptions.is_some_and(|all| !all[name][key].is_null())
 }
 
 /// Whether the file gives a secret that `apply` ignores, because the subscription already exists.
@@ -184,11 +221,7 @@ async fn check_managed_sources(
     let mut errors = Vec::new();
     for new in desired.iter_mut().filter(|new| !is_in_file(&new.source)) {
         let name = &new.settings.name;
-        let has_signing = config
-            .push
-            .subscriptions
-            .as_ref()
-            .is_some_and(|all| !all[name]["signing"].is_null());
+        let has_signing = has_key(config, name, "signing");
         let source = sources
             .iter()
             .find(|source| source.name == new.source && source.configured);
@@ -347,11 +380,17 @@ fn describe_changes(old: &Map<String, Value>, patch: &Map<String, Value>) -> Str
     printable(&changes.join(", "))
 }
 
-async fn apply(global: &Global, inspector: &Inspector, step: &PlanStep) -> Result<()> {
+async fn apply(
+    global: &Global,
+    inspector: &Inspector,
+    step: &PlanStep,
+    stored: StoredEvents,
+) -> Result<()> {
     match step {
         PlanStep::Create { subscription } => {
             let new = &subscription.desired;
-            create(global, inspector, new, &new.settings.name).await?;
+            let created = create(global, inspector, new, &new.settings.name, stored).await?;
+            stored.suggest_replay(&created);
             Ok(())
         }
         PlanStep::Update {
@@ -370,7 +409,7 @@ async fn apply(global: &Global, inspector: &Inspector, step: &PlanStep) -> Resul
             Ok(())
         }
         PlanStep::Replace { id, subscription } => {
-            replace(global, inspector, id, &subscription.desired).await
+            replace(global, inspector, id, &subscription.desired, stored).await
         }
         PlanStep::Undeclared { id, .. } => delete(inspector, id).await,
     }
@@ -385,10 +424,13 @@ async fn replace(
     inspector: &Inspector,
     old: &SubscriptionId,
     new: &NewSubscription,
+    stored: StoredEvents,
 ) -> Result<()> {
     let name = &new.settings.name;
     let temporary_name = format!("replaces-{old}");
-    let id = create(global, inspector, new, &temporary_name).await?;
+    let id = create(global, inspector, new, &temporary_name, stored)
+        .await?
+        .id;
     let problem = format!(
         "the new `{}` is still named `{temporary_name}`",
         printable(name)
@@ -402,10 +444,11 @@ async fn replace(
         name: Some(name.clone()),
         ..SettingsChange::default()
     };
-    inspector
+    let renamed = inspector
         .update_subscription(&id, &rename)
         .await
         .with_context(|| format!("{problem}: rename it"))?;
+    stored.suggest_replay(&renamed.subscription);
     Ok(())
 }
 
@@ -421,9 +464,11 @@ async fn create(
     inspector: &Inspector,
     new: &NewSubscription,
     stored_name: &str,
-) -> Result<SubscriptionId> {
+    stored: StoredEvents,
+) -> Result<Subscription> {
     let mut request = NewSubscription {
         declared: true,
+        start: stored.start().unwrap_or(new.start),
         ..new.clone()
     };
     stored_name.clone_into(&mut request.settings.name);
@@ -438,7 +483,6 @@ async fn create(
     if let Some(preview) = &key_preview {
         note(&preview.to_string());
     }
-    let id = subscription.id;
     let name = &new.settings.name;
     warn_about(name, &warnings);
     for text in &subscription.notes {
@@ -447,17 +491,17 @@ async fn create(
 
     let is_generated = new.secret.is_none();
     if global.json {
-        let mut object = json!({"created": id, "name": name});
+        let mut object = json!({"created": subscription.id, "name": name});
         if is_generated {
             object["signing_secret"] = json!(signing_secret);
         }
         json_line(&object)?;
-        return Ok(id);
+        return Ok(subscription);
     }
 
     done(&format!("created {}", printable(name)));
     if is_generated {
         super::change::print_secret(&signing_secret, secret_advice.as_deref())?;
     }
-    Ok(id)
+    Ok(subscription)
 }

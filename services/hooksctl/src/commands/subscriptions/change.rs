@@ -4,6 +4,7 @@ use super::first_test;
 use super::masks::unmasked_url;
 use super::settings::SubscriptionOptions;
 use super::show;
+use super::stored_events::StoredEvents;
 use super::unset::{self, UnsetKey};
 use crate::args::{Global, NewSecret, value};
 use crate::client::Inspector;
@@ -45,15 +46,15 @@ pub struct AddArgs {
     name: Option<String>,
     /// Start after this event [default: latest]
     ///
-    /// 0 starts with the first stored event.
+    /// 0 starts with the first stored event. Without this option, a source's first subscription is
+    /// offered the stored events: the command asks on a terminal, and otherwise prints how to send
+    /// them.
     #[arg(
         long,
         value_parser = crate::args::period::parse_after,
-        default_value = "latest",
-        hide_default_value = true,
         value_name = "NUMBER"
     )]
-    after: StartPosition,
+    after: Option<StartPosition>,
     /// Start at this time: 2h, 2026-05-09 or 14:00
     #[arg(
         long,
@@ -105,7 +106,7 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
     let url = Some(complete_url(&args.url).into_owned());
     let mut request = CreateSubscriptionRequest {
         source: args.source,
-        start: args.after,
+        start: args.after.unwrap_or_default(),
         secret: args.secret.read()?,
         declared: false,
         settings: SettingsChange {
@@ -116,13 +117,19 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
     };
 
     let inspector = global.inspector()?;
+    let mut stored = StoredEvents::NotOffered;
     if let Some(since) = args.since {
         request.start = start_at(&inspector, &request.source, since).await?;
+    } else if args.after.is_none() {
+        let receiver = request.settings.name.as_deref().unwrap_or("this URL");
+        stored = StoredEvents::offer(&inspector, &request.source, receiver, !global.json).await?;
+        request.start = stored.start().unwrap_or(request.start);
     }
 
     let response = inspector.create_subscription(&request).await?;
     warn_about(&response.subscription.settings.name, &response.warnings);
     if global.json {
+        stored.suggest_replay(&response.subscription);
         return json_line(&response);
     }
 
@@ -165,6 +172,7 @@ pub(crate) async fn add(global: &Global, args: AddArgs) -> Result<()> {
     }
 
     first_test::suggest(&inspector, subscription, request.start, preview.as_ref()).await;
+    stored.suggest_replay(subscription);
     Ok(())
 }
 

@@ -10,6 +10,7 @@ mod plan;
 mod preview;
 mod settings;
 mod show;
+mod stored_events;
 mod test;
 mod unset;
 

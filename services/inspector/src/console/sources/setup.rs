@@ -223,7 +223,10 @@ impl<'a> SetupPage<'a> {
             }
             (notice(self.context))
             (messages)
-            div id="steps" data-fresh=[refresh] { (errors.render_above(task::steps(&steps))) }
+            div id="steps" data-fresh=[refresh] {
+                (self.subscribe_first())
+                (errors.render_above(task::steps(&steps)))
+            }
             // `fresh.js` refreshes the page from this link, because the page's own URL may be the
             // target of a form.
             a id="fresh-from" href=(link) hidden {}
@@ -241,6 +244,19 @@ impl<'a> SetupPage<'a> {
             effect,
         };
         page.respond(self.context)
+    }
+
+    /// Suggests a subscription before the provider is connected. The form opens in another tab,
+    /// because this page may show a generated secret.
+    fn subscribe_first(&self) -> Markup {
+        let source = self.source;
+        let has_receiver = source.subscriptions + source.listeners > 0;
+
+        html! { @if !has_receiver && source.last_provider_sequence.is_none() { p.quiet {
+            "If your handler is deployed, "
+            a href=(new_subscription_path(&source.name)) target="_blank" { "subscribe it first" }
+            ", so that it gets every event as it arrives."
+        } } }
     }
 
     /// The sequence of the provider's newest event, if it has arrived since the last change.

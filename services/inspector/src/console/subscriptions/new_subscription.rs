@@ -5,12 +5,13 @@ use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
 use crate::push::api::subscriptions::{create_subscription, parse_new_subscription};
 use crate::push::subscriptions;
-use crate::sources::store::sources::heads;
+use crate::sources::store::sources::{heads, unsent_events};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::task::{TaskPage, heading};
 use hooks_core::Secret;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::push::Subscription;
+use hooks_inspector_api::sources::UnsentEvents;
 use maud::html;
 use serde_json::{Map, Value};
 use url::{Host, Url};
@@ -43,7 +44,8 @@ pub(crate) async fn page(
         _ => likely_source(context).await?,
     };
     let entered = FormInput::new(context, &source, sent);
-    let preview = FormPreview::read(context, &entered).await;
+    let mut preview = FormPreview::read(context, &entered).await;
+    preview.unsent = unsent(context, &source).await?;
     let settings = settings(context, &entered).await.ok();
 
     let form = SubscriptionForm {
@@ -64,6 +66,17 @@ pub(crate) async fn page(
     };
     let status = error.map_or(200, |error| error.status());
     Ok(page.respond(context).with_status(status))
+}
+
+/// The stored events to offer, if a new subscription would be this source's first.
+pub(super) async fn unsent(
+    context: &RequestContext,
+    source: &str,
+) -> Result<Option<UnsentEvents>, Error> {
+    if !context.state.knows_source(source) {
+        return Ok(None);
+    }
+    Ok(unsent_events(&*context.connection().await?, source).await?)
 }
 
 /// The source with the newest event, which the user is most likely working on.

@@ -304,12 +304,14 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<SourceDetail>, 
     let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
     let samples = samples::read(&db, EVENT_COUNT, name, day_ago).await?;
     let recovery = last_runs(&context, &db, name).await?;
+    let unsent = store::sources::unsent_events(&db, name).await?;
 
     Ok(Json(SourceDetail {
         source,
         handshakes,
         rate: rates(&samples),
         recovery,
+        unsent,
     }))
 }
 

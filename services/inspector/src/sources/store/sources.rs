@@ -1,16 +1,18 @@
 //! The heads of sources, their handshakes, and the locations of their credentials.
 
+use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
-use hooks_inspector_api::sources::Handshake;
+use hooks_inspector_api::sources::{Handshake, UnsentEvents};
 use hooks_verify::Locations;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 
 hooks_core::statements! {
     HEADS = include_str!("sources_heads.sql");
+    UNSENT_EVENTS = include_str!("unsent_events.sql");
 
     /// The days since `$first_day` on which any of `$sources` received its very first event.
     FIRST_DAYS =
@@ -79,6 +81,17 @@ pub(crate) async fn select_heads(
     only: Option<&str>,
 ) -> Result<Vec<SourceHead>, StoreError> {
     Ok(db.list(query!(HEADS { source: only })).await?)
+}
+
+/// The stored events to offer to a source's first subscription. Old alerts are never offered.
+pub(crate) async fn unsent_events(
+    db: &Connection,
+    source: &str,
+) -> Result<Option<UnsentEvents>, StoreError> {
+    if source == SYSTEM_SOURCE {
+        return Ok(None);
+    }
+    Ok(db.find(query!(UNSENT_EVENTS { source })).await?)
 }
 
 /// Which of these sources received their very first event at or after `since`.

@@ -191,6 +191,10 @@ fn source_step(preset: &Preset, setup: &Setup) -> Section {
                 .iter()
                 .map(|key| format!("`{}`: {}", key.name, key.text)),
         ),
+        paragraph(
+            "If your handler is deployed, [subscribe it](../guides/deliver.md#add-a-subscription) \
+             before the next step, so that it gets every event as it arrives.",
+        ),
     ];
     ("Add the source", blocks)
 }

@@ -17,7 +17,7 @@ use crate::push::filter::{DEFAULT_EVENTS, FilterDryRun, try_filter};
 use crate::push::ordering::PREVIEW_TIME;
 use crate::ui::icons::icon;
 use crate::ui::layout::{csrf, saved_warnings};
-use crate::ui::list_address::ListAddress;
+use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::task::{TaskPage, command, heading, section};
 use crate::ui::wording::counted;
 use crate::ui::wording::{prose, without_scheme};
@@ -25,6 +25,7 @@ use hooks_core::Secret;
 use hooks_filter::Filter;
 use hooks_inspector_api::push::{ScriptResult, Subscription};
 use hooks_inspector_api::shell::{can_quote, quoted};
+use hooks_inspector_api::sources::UnsentEvents;
 use maud::{Markup, html};
 use serde_json::json;
 use tokio::time::timeout;
@@ -47,8 +48,13 @@ pub(crate) async fn create(context: RequestContext) -> Result<Response, Error> {
         return alerts::create(&context, &form).await;
     }
 
+    let source = form.get("source").unwrap_or_default();
+    let unsent = new_subscription::unsent(&context, source).await?;
+
     match new_subscription::create(&context, &form).await {
-        Ok((subscription, secret)) => Ok(page(&context, &subscription, &secret, &form).await),
+        Ok((subscription, secret)) => {
+            Ok(page(&context, &subscription, &secret, &form, unsent).await)
+        }
         Err(error) if error.is_client_error() => {
             new_subscription::page(&context, &form, Some(error)).await
         }
@@ -62,6 +68,7 @@ async fn page(
     subscription: &Subscription,
     secret: &Secret,
     form: &Pairs,
+    unsent: Option<UnsentEvents>,
 ) -> Response {
     let ((_, warnings), (dry_run, picks)) = tokio::join!(
         try_new(context, subscription),
@@ -81,6 +88,9 @@ async fn page(
         (heading("Subscription created", lead))
         (saved_warnings(&warnings))
         @if let Some(dry_run) = &dry_run { (filter_warning(dry_run)) }
+        @if let Some(unsent) = unsent && !sends_stored_events {
+            (skipped_events(&subscription.source, unsent))
+        }
         (verification.top_section(secret))
         @if !picks.is_empty() { (test(context, subscription, picks)) }
         @else if !sends_stored_events { (no_test(context, subscription, form)) }
@@ -161,6 +171,20 @@ fn rows_of_varied_types(rows: &[PreviewRow]) -> Vec<PreviewRow> {
     order.sort_by_key(|index| !is_first_of_its_type(*index));
     order.truncate(MAX_PICKS);
     order.into_iter().map(|index| rows[index].clone()).collect()
+}
+
+/// Offers the stored events that a source's first subscription has skipped. The replay leaves out
+/// events with a delivery, such as that of the test, and opens in another tab to keep the secret.
+fn skipped_events(source: &str, unsent: UnsentEvents) -> Markup {
+    let mut list = ListAddress::of_source(source);
+    if let Some(tab) = Tab::WithoutDeliveries.value() {
+        list = list.with(Param::Tab, tab);
+    }
+
+    html! { p.note.wait {
+        (unsent.describe(source)) " "
+        a href=(list.at("/events/replay")) target="_blank" { "Send the stored events…" }
+    } }
 }
 
 fn filter_warning(dry_run: &FilterDryRun) -> Markup {

@@ -48,7 +48,7 @@ impl SubscriptionForm<'_> {
             errors,
             ..
         } = *self;
-        let options = AdvancedOptions::new(context, entered, errors);
+        let options = AdvancedOptions::new(context, entered, self.preview.unsent, errors);
         let filter = entered.filter();
         // If the filter has conditions, show them outside the collapsed "More options".
         let shows_conditions = !filter.conditions.is_empty();
@@ -68,6 +68,7 @@ impl SubscriptionForm<'_> {
             @if shows_conditions { (options.conditions_field()) }
 
             div.options.card {
+                (options.stored_events_offer())
                 (self.order_switch())
                 @match entered.subscription {
                     Some(_) => (options.render(!shows_conditions)),

@@ -9,6 +9,7 @@ use crate::ui::fields::{Field, MAX_NAME_LENGTH};
 use crate::ui::form_errors::FormErrors;
 use crate::ui::wording::grouped;
 use hooks_core::config::SYSTEM_SOURCE;
+use hooks_inspector_api::sources::UnsentEvents;
 use hooks_push_api::Timeout;
 use hooks_push_api::settings::SubscriptionSettings;
 use maud::{Markup, html};
@@ -58,6 +59,8 @@ pub struct AdvancedOptions<'a> {
     context: &'a RequestContext,
     entered: &'a FormInput<'a>,
     settings: SubscriptionSettings,
+    /// The stored events to offer, if the subscription is its source's first.
+    unsent: Option<UnsentEvents>,
     errors: &'a FormErrors,
 }
 
@@ -65,6 +68,7 @@ impl<'a> AdvancedOptions<'a> {
     pub fn new(
         context: &'a RequestContext,
         entered: &'a FormInput<'a>,
+        unsent: Option<UnsentEvents>,
         errors: &'a FormErrors,
     ) -> Self {
         let settings = entered.settings();
@@ -103,6 +107,7 @@ impl<'a> AdvancedOptions<'a> {
             context,
             entered,
             settings,
+            unsent,
             errors,
         }
     }
@@ -121,7 +126,11 @@ impl<'a> AdvancedOptions<'a> {
             (self.name_field())
             @if with_conditions { (self.conditions_field()) }
             (self.ordering_key_field())
-            @if entered.subscription.is_none() { (self.start_field()) }
+            @if entered.subscription.is_none() {
+                div id="start-option" data-of-source {
+                    @if self.unsent.is_none() { (self.start_field()) }
+                }
+            }
             div.sections {
                 (self.fold(SPEED, Self::speed_fields))
                 (self.fold(FAILURES, Self::failure_fields))
@@ -190,9 +199,28 @@ impl<'a> AdvancedOptions<'a> {
         } }
     }
 
+    /// The choice of the first event. For a source's first subscription, it moves here from "More
+    /// options", because nothing else would ever send the stored events.
+    pub fn stored_events_offer(&self) -> Markup {
+        html! { div id="start-offer" data-of-source {
+            @if self.unsent.is_some() { (self.start_field()) }
+        } }
+    }
+
     fn start_field(&self) -> Markup {
-        let starts = [("latest", "New events only"), ("0", "All stored events")];
+        let after = self.unsent.map_or(0, |unsent| unsent.after).to_string();
+        let mut starts = vec![("latest", "New events only")];
+        if after != "0" {
+            starts.push((&after, "Events that no subscription has received"));
+        }
+        starts.push(("0", "All stored events"));
+
+        let offer = self.unsent.map(|unsent| {
+            let stored = unsent.describe(self.entered.source);
+            format!("{stored} With “New events only”, this one doesn’t get them either.")
+        });
         Field::new("start", "Start with")
+            .hint(offer.as_deref().unwrap_or_default())
             .value(self.entered.sent.get("start").unwrap_or_default())
             .select(&starts, self.errors)
     }

@@ -17,6 +17,7 @@ use crate::ui::wording::counted;
 use crate::ui::wording::{grouped, prose};
 use hooks_filter::Filter;
 use hooks_inspector_api::push::ExcludedBy;
+use hooks_inspector_api::sources::UnsentEvents;
 use hooks_push_api::settings::SubscriptionSettings;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -37,6 +38,8 @@ pub struct FormPreview {
     filter_error: Option<Error>,
     /// The ordering key's results for the newest events.
     keys: KeyDryRun,
+    /// The stored events that the form offers to a source's first subscription.
+    pub unsent: Option<UnsentEvents>,
 }
 
 impl FormPreview {
@@ -73,6 +76,7 @@ impl FormPreview {
             dry_run,
             filter_error,
             keys,
+            unsent: None,
         }
     }
 
