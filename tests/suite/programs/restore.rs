@@ -1,5 +1,6 @@
 //! Restores with the real `pg_dump` and `pg_restore`.
 
+use crate::support::erasure::erased_events;
 use crate::support::{KEY, post_with_key, shop_relay, store_event, with_sources};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::db::TestDb;
@@ -106,4 +107,32 @@ async fn changes_that_are_repeated_before_the_other_services_start_hold() {
     assert_eq!(requests[0].body, b"new");
     let deliveries = "select count(*) from hooks_relay.deliveries where state <> 'cancelled'";
     relay.db.wait_for(deliveries, "1").await;
+}
+
+#[tokio::test]
+async fn receipts_erase_the_events_that_a_restore_has_brought_back() {
+    let programs = [Program::Ingest, Program::Inspector];
+    let lost = shop_relay().start(&programs).await;
+    for body in ["ada@example.com", "nada@example.com", "cus_1"] {
+        store_event(&lost, "shop", &[], body.as_bytes()).await;
+    }
+    let copy = restored_dump(&lost.db).await;
+    store_event(&lost, "shop", &[], b"ada@example.com, after the backup").await;
+
+    let erase = ["events", "erase", "--yes", "--containing"];
+    let as_text = lost.ctl(&[&erase[..], &["ada@example.com"]].concat()).await;
+    let as_json = lost.ctl(&[&erase[..], &["cus_1", "--json"]].concat()).await;
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, as_text.stdout + &as_json.stdout).expect("written");
+
+    let relay = relay_on(copy).start(&programs).await;
+    store_event(&relay, "shop", &[], b"new").await;
+    assert_eq!(erased_events(&relay).await, "");
+
+    let path = file.path().display().to_string();
+    let again = ["events", "erase", "--from-receipt", &path, "--yes"];
+    let stderr = relay.ctl(&again).await.stderr;
+
+    assert!(stderr.contains("2 of the receipt's 3 events"), "{stderr}");
+    assert_eq!(erased_events(&relay).await, "shop/1 shop/3");
 }

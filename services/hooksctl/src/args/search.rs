@@ -20,12 +20,15 @@ pub struct SearchArgs {
     /// JSON.
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
-    /// Events with this text anywhere; - reads it
+    /// Events with this address, id or word; - reads it
     ///
     /// Finds the same events as `events erase --containing`. It sees unmasked headers, so only
     /// administrators may use it. It also talks to the inspector.
     #[arg(long, value_name = "TEXT")]
     containing: Option<String>,
+    /// Also where that text is part of a longer one
+    #[arg(long, requires = "containing")]
+    include_partial: bool,
 }
 
 /// The events that [`SearchArgs`] select.
@@ -38,6 +41,8 @@ pub struct EventSelection {
     pub search: EventSearch,
     /// The text of `--containing`.
     pub containing: Option<String>,
+    /// Whether a partial match of that text selects an event too.
+    pub include_partial: bool,
 }
 
 impl SearchArgs {
@@ -76,6 +81,7 @@ impl SearchArgs {
             text: if search.is_empty() { None } else { Some(text) },
             search,
             containing: read_containing(self.containing.as_deref())?,
+            include_partial: self.include_partial,
         })
     }
 }

@@ -37,10 +37,13 @@ pub struct ErasureQuery {
     /// The events that match this search or filter, as in the list of events.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub q: Option<String>,
-    /// The events whose body, headers or path contain this text of 3 to 1,000 characters, in any
-    /// case.
+    /// The events whose body, headers or path have this text of 3 to 1,000 characters as a whole
+    /// address, id or word, in any case and Unicode normal form.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub containing: Option<String>,
+    /// With `containing`: also select the events that would otherwise be listed in `partial`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub include_partial: bool,
     /// With `q` or `containing`: only events of these sources. Default: all.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<String>,
@@ -69,6 +72,9 @@ impl fmt::Debug for ErasureQuery {
 pub struct ErasurePlan {
     /// The events that this request has found.
     pub events: Vec<PlannedEvent>,
+    /// With `containing`: events that are not selected, because they have the text only as a part
+    /// of a longer address, id or word, or with other accents.
+    pub partial: Vec<PlannedEvent>,
     /// With `containing`: how many events this request has read.
     pub scanned: i64,
     /// With `containing`: events that may contain the text, because their body is binary or cannot
@@ -77,13 +83,15 @@ pub struct ErasurePlan {
     /// With `containing`: ids of the rejected requests that contain the text, or whose body cannot
     /// be read.
     pub rejected_requests: Vec<i64>,
+    /// With `containing`: how many other rejected requests have the text only as a part.
+    pub partial_rejected_requests: i64,
     /// Null if the plan is complete. Otherwise repeat the request with this as `cursor`, even if
     /// `events` is empty.
     pub next: Option<String>,
 }
 
 /// An event that a plan has found.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct PlannedEvent {
     /// Name of the source.
     pub source: String,
@@ -93,6 +101,21 @@ pub struct PlannedEvent {
     pub event_type: Option<String>,
     /// When the event was received.
     pub received_at: Timestamp,
+    /// With `containing`: where the event has the text.
+    #[serde(rename = "match", default, skip_serializing_if = "Option::is_none")]
+    pub text_match: Option<TextMatch>,
+}
+
+/// One place where an event has the searched text. A whole match is preferred to a partial one.
+#[derive(Clone, Serialize, Deserialize, ToSchema, derive_more::Debug)]
+pub struct TextMatch {
+    /// False if the event has the text only as a part, or with other accents.
+    pub whole: bool,
+    /// Text for people: `body`, `path`, or `header` and the header's name.
+    pub place: String,
+    /// The match with its surroundings, decoded, and with credentials masked.
+    #[debug(skip)]
+    pub excerpt: String,
 }
 
 impl PlannedEvent {
@@ -102,6 +125,25 @@ impl PlannedEvent {
             source: self.source.clone(),
             sequence: self.sequence,
         }
+    }
+}
+
+/// One event in the *receipt* of an erasure, from which it can be erased again after a restore.
+/// Displays as `demo/2 2026-01-31T09:30:00.123456Z`.
+///
+/// It has the time because another relay, or this one after an unnoticed restore, can give the same
+/// number to a different event.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReceiptLine {
+    /// The event's source and sequence.
+    pub event: EventKey,
+    /// When the event was received.
+    pub received_at: Timestamp,
+}
+
+impl fmt::Display for ReceiptLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.event, self.received_at)
     }
 }
 

@@ -26,6 +26,10 @@ pub(crate) async fn plan(
     context: &RequestContext,
     query: ErasureQuery,
 ) -> Result<ErasurePlan, Error> {
+    if query.include_partial && query.containing.is_none() {
+        return Err(Error::invalid("include_partial: needs `containing`"));
+    }
+
     let db = context.connection().await?;
     if let Some(day) = store::returning_day(&db, query.from, query.until).await? {
         let message = format!(
@@ -43,6 +47,8 @@ pub(crate) async fn plan(
             let heads = chosen_heads(context, &db, &query.sources).await?;
             let scan = Scan {
                 needle,
+                include_partial: query.include_partial,
+                schemes: context.state.schemes.clone(),
                 sources: query.sources,
                 from: query.from,
                 until: query.until,
@@ -114,6 +120,7 @@ async fn plan_by_search(
             sequence: row.sequence,
             event_type: row.event_type,
             received_at: Timestamp(row.received_at),
+            text_match: None,
         });
     let next = page
         .next

@@ -1,16 +1,18 @@
 //! Searches for a text in the rejected requests, and then in every stored event, source by source
 //! and oldest first. The search index can't help, because it only knows whole values.
 
-use super::needle::{Needle, SearchOutcome};
+use super::needle::{Found, Needle, Request};
 use super::store::{self, EventContent, RejectedContent};
+use crate::event_log::schemes::Schemes;
 use crate::http::error::Error;
 use crate::http::paging;
 use hooks_core::Timestamp;
 use hooks_core::db::Connection;
 use hooks_core::event::{body_memory, decode_headers};
-use hooks_inspector_api::erasure::{ErasurePlan, MAX_EVENTS};
+use hooks_inspector_api::erasure::{ErasurePlan, MAX_EVENTS, PlannedEvent};
 use hooks_subscribe_api::event_days::day_after;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long one API request may scan. The scan occupies a pooled connection for that time.
@@ -26,6 +28,10 @@ const REJECTED: &str = "";
 /// A search for a text in everything that is stored.
 pub struct Scan {
     pub needle: Needle,
+    /// Whether a partial match selects a request too.
+    pub include_partial: bool,
+    /// Knows which credentials to mask around a match.
+    pub schemes: Arc<Schemes>,
     /// The sources to scan. Empty means all.
     pub sources: Vec<String>,
     pub from: Option<Timestamp>,
@@ -71,8 +77,8 @@ impl Scan {
                     .await?;
                 after = reached.unwrap_or(*head);
 
-                let is_full = plan.events.len() + plan.unreadable.len() >= MAX_EVENTS;
-                if Instant::now() > deadline || is_full {
+                let listed = plan.events.len() + plan.partial.len() + plan.unreadable.len();
+                if Instant::now() > deadline || listed >= MAX_EVENTS {
                     plan.next = Some(paging::encode(&(source, after)));
                     return Ok(plan);
                 }
@@ -106,17 +112,25 @@ impl Scan {
                 headers.push((Vec::new(), reason.into_bytes()));
             }
 
-            let outcome = needle.search(&request.target, &headers, &request.body.into());
-            (request.id, outcome)
+            let content = Request::new(request.target, headers, request.body.into());
+            let is_whole = needle.find(&content).as_ref().map(Found::is_whole);
+            (request.id, is_whole, content.is_readable)
         })
         .await?;
 
-        for (id, outcome) in &outcomes {
-            if *outcome != SearchOutcome::Absent {
-                plan.rejected_requests.push(*id);
+        for &(id, is_whole, is_readable) in &outcomes {
+            if self.selects(is_whole) || !is_readable {
+                plan.rejected_requests.push(id);
+            } else if is_whole.is_some() {
+                plan.partial_rejected_requests += 1;
             }
         }
-        Ok(outcomes.last().map(|(id, _)| *id))
+        Ok(outcomes.last().map(|(id, ..)| *id))
+    }
+
+    /// Whether a request belongs to the plan. `is_whole` is `None` if it doesn't have the text.
+    fn selects(&self, is_whole: Option<bool>) -> bool {
+        is_whole.is_some_and(|is_whole| is_whole || self.include_partial)
     }
 
     /// Scans the next events of one day. Returns the sequence that it has reached, or None if the
@@ -145,20 +159,34 @@ impl Scan {
         let batch = store::contents(db, source, after, period).await?;
 
         let needle = self.needle.clone();
+        let locations = self.schemes.locations(source);
         let outcomes = examine(batch, deadline, move |content: EventContent| {
             let headers = decode_headers(&content.headers);
-            let outcome = needle.search(&content.target, &headers, &content.body.into());
-            (content.event, outcome)
+            let request = Request::new(content.target, headers, content.body.into());
+            let found = needle.find(&request);
+
+            let event = PlannedEvent {
+                text_match: found.map(|found| needle.show(&found, &request, &locations)),
+                ..content.event.into()
+            };
+            (event, request.is_readable)
         });
 
         let mut reached = span.last_sequence;
-        for (event, outcome) in outcomes.await? {
+        for (event, is_readable) in outcomes.await? {
             reached = Some(event.sequence);
             plan.scanned += 1;
-            match outcome {
-                SearchOutcome::Present => plan.events.push(event),
-                SearchOutcome::Unreadable => plan.unreadable.push(event.key()),
-                SearchOutcome::Absent => {}
+
+            let is_whole = event.text_match.as_ref().map(|found| found.whole);
+            if self.selects(is_whole) {
+                plan.events.push(event);
+                continue;
+            }
+            if !is_readable {
+                plan.unreadable.push(event.key());
+            }
+            if is_whole.is_some() {
+                plan.partial.push(event);
             }
         }
         Ok(reached)

@@ -37,6 +37,7 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
         json!({}),
         json!({"q": " "}),
         json!({"containing": "a"}),
+        json!({"q": "type=a", "include_partial": true}),
         json!({"containing": ADDRESS, "q": "type=a"}),
         json!({"containing": ADDRESS, "sources": ["shpo"]}),
     ] {
@@ -56,7 +57,7 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
     ];
     let unconfirmed = relay.try_ctl_with(&by_filter, &[]).await;
     assert!(
-        unconfirmed.stdout.contains("shop/3") && unconfirmed.stderr.contains("--yes"),
+        unconfirmed.stderr.contains("shop/3") && unconfirmed.stderr.contains("--yes"),
         "{unconfirmed:?}"
     );
     relay.ctl(&[&by_filter[..], &["--dry-run"]].concat()).await;

@@ -15,8 +15,8 @@ Every change since the backup is undone. Withdrawn secrets, revoked tokens, old 
 deactivated users work again, and newer secrets do not. Deleted sources and subscriptions, erased \
 events and cancelled deliveries are back. Pauses, URLs, filters and retentions are as in the backup.
 
-Start only the inspector, and repeat those changes. Then start ingest. Start subscribe, the \
-push-workers and the maintenance job last.";
+Start only the inspector, and repeat those changes. `hooksctl events erase --from-receipt FILE` \
+repeats an erasure. Then start ingest. Start subscribe, the push-workers and the maintenance job last.";
 
 pub(crate) async fn after_restore(global: &Global) -> Result<()> {
     raise(global).await?;

@@ -1,8 +1,10 @@
 //! `hooksctl events erase`: erases the content of events.
 
 use super::plan::{
-    COLUMNS, cells, describe_event_count, describe_rejected_count, summarize_scan, whole_plan,
+    self, MAX_NAMED, describe_event_count, describe_partial, describe_rejected_count,
+    summarize_scan, whole_plan,
 };
+use super::receipt::Receipt;
 use crate::args::event_name;
 use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::read_containing;
@@ -10,19 +12,22 @@ use crate::args::{Global, Where};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
-use crate::output::fields::{List, json_line};
-use crate::output::{counted, done, grouped, note};
+use crate::output::fields::json_line;
+use crate::output::{counted, done, grouped, note, stdout_is_terminal};
 use anyhow::{Context, Result};
 use hooks_inspector_api::erasure::{
     ErasurePlan, ErasureQuery, ErasureResult, EventKey, MAX_EVENTS, NewErasure, PlannedEvent,
 };
+use serde::Serialize;
 use std::cmp::Reverse;
+use std::path::PathBuf;
 
 /// How many of the events to erase are listed, unless it is a dry run. With the summary, they fit
 /// on one screen.
 const SHOWN_EVENTS: usize = 15;
-/// How many events with an unreadable body are listed.
-const SHOWN_UNREADABLE: usize = 5;
+/// How many partial matches, and how many events with an unreadable body, are listed unless it is a
+/// dry run.
+const SHOWN_LEFT_OUT: usize = 5;
 /// An erasure rewrites the search index in blocks of this many events.
 const BLOCK_EVENTS: i64 = 1024;
 /// The maximum number of index blocks that one request may rewrite, because a block can hold
@@ -35,26 +40,44 @@ const MAX_BLOCKS: usize = 50;
 /// recorded responses, and cancels their deliveries. Numbers, ids, types and times stay. Only
 /// administrators may erase.
 ///
-///   hooksctl events erase --containing ada@example.com
+/// Prints a receipt to standard output. Keep it, because a restore brings erased events back, and
+/// --from-receipt then erases them again.
+///
+///   hooksctl events erase --containing ada@example.com >> erased.txt
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
-#[command(override_usage = "hooksctl events erase [OPTIONS] <EVENTS|--where|--containing>")]
 #[command(
-    group(clap::ArgGroup::new("selection").required(true).args(["events", "filter", "containing"]))
+    override_usage = "hooksctl events erase [OPTIONS] <EVENTS|--where|--containing|--from-receipt>"
 )]
+#[command(group(
+    clap::ArgGroup::new("selection")
+        .required(true)
+        .args(["events", "filter", "containing", "from_receipt"])
+))]
 pub struct Args {
     /// Events such as demo/2
     #[arg(conflicts_with_all = ["source", "since", "until"])]
     events: Vec<String>,
-    /// Events with this text anywhere; - reads it
+    /// Events with this address, id or word; - reads it
     ///
-    /// Scans the body, headers and path of every stored event. Ignores case, matches parts of
-    /// values, and decodes JSON escapes, forms and compressed bodies. Also deletes the rejected
-    /// requests that contain the text. With -, reads one line from standard input, which keeps the
-    /// text out of your shell's history.
+    /// Scans the body, headers and path of every stored event for the text as a whole. Ignores case
+    /// and Unicode normal forms, and decodes JSON escapes, forms and compressed bodies. Also deletes
+    /// the rejected requests that have the text. With -, reads one line from standard input, which
+    /// keeps the text out of your shell's history.
     #[arg(long, value_name = "TEXT")]
     containing: Option<String>,
+    /// Also where that text is part of a longer one
+    ///
+    /// Then cus_1 also finds cus_10, and Jose also finds José.
+    #[arg(long, conflicts_with_all = ["events", "filter", "from_receipt"])]
+    include_partial: bool,
+    /// The events of an earlier receipt; - reads it
+    ///
+    /// Skips an event that has a number from the receipt but arrived at another time, because it is
+    /// a different event.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["source", "since", "until"])]
+    from_receipt: Option<PathBuf>,
     #[command(flatten)]
     matching: Where,
     /// Only from this source; repeatable [default: all]
@@ -70,31 +93,99 @@ pub struct Args {
     yes: bool,
 }
 
-pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
-    let query = query(&args)?;
-    let inspector = global.inspector()?;
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Report {
+    #[serde(flatten)]
+    result: ErasureResult,
+    receipt: Receipt,
+    /// The events that stay because their match is partial.
+    partial: Vec<EventKey>,
+    /// The events that stay because their body could not be read.
+    unreadable: Vec<EventKey>,
+}
 
-    args.period.print();
-    let plan = whole_plan(global, &inspector, query.clone()).await?;
-    // With --json, the only object on standard output is the result.
-    if args.dry_run || !global.json {
-        print_events(global, &args, &plan)?;
-    }
-    summarize(&query, &plan);
+pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
+    let plan = find_and_show(global, &args).await?;
     if args.dry_run {
         return Ok(());
     }
 
-    if plan.events.is_empty() && plan.rejected_requests.is_empty() {
+    let is_empty = plan.events.is_empty() && plan.rejected_requests.is_empty();
+    // After a restore, it is normal that a receipt has nothing left to erase.
+    if is_empty && args.from_receipt.is_none() {
         return Err(CommandError::not_found("no events to erase").into());
     }
-    confirm(args.yes, &question(&plan))?;
+    confirm(args.yes || is_empty, &question(&plan))?;
 
-    let result = erase(&inspector, &plan).await?;
-    if global.json {
-        return json_line(&result);
+    // The receipt comes first, because no later command could find the events that an interrupted
+    // one has erased.
+    let receipt = Receipt::of(&plan.events);
+    if !global.json {
+        receipt.print()?;
     }
 
+    let mut result = ErasureResult::default();
+    let outcome = erase(&global.inspector()?, &plan, &mut result).await;
+    if global.json {
+        let printed = json_line(&Report {
+            result,
+            receipt,
+            partial: plan.partial.iter().map(PlannedEvent::key).collect(),
+            unreadable: plan.unreadable,
+        });
+        return outcome.and(printed);
+    }
+
+    outcome?;
+    print_result(&plan, result);
+    Ok(())
+}
+
+/// Finds what the arguments select, and shows it.
+async fn find_and_show(global: &Global, args: &Args) -> Result<ErasurePlan> {
+    if let Some(path) = &args.from_receipt {
+        let receipt = Receipt::read(path)?;
+        let plan = receipt.plan(global).await?;
+        print_events(global, args, &plan)?;
+        note(&format!(
+            "Found {} of the receipt's {}. Any others are not stored, or are erased already.",
+            grouped(plan.events.len() as i64),
+            describe_event_count(receipt.event_count())
+        ));
+        return Ok(plan);
+    }
+
+    let query = query(args)?;
+    let inspector = global.inspector()?;
+
+    args.period.print();
+    let plan = whole_plan(global, &inspector, query.clone()).await?;
+    print_events(global, args, &plan)?;
+    summarize(args, &query, &plan);
+    Ok(plan)
+}
+
+/// Lists the events that would be erased: all in a dry run, otherwise as many as fit on the screen.
+fn print_events(global: &Global, args: &Args, plan: &ErasurePlan) -> Result<()> {
+    if args.dry_run {
+        return plan::print_events(global, &plan.events);
+    }
+
+    let (shown, others) = plan.events.split_at(plan.events.len().min(SHOWN_EVENTS));
+    // A file or a program must get only the receipt, and never the personal data in the matches.
+    if stdout_is_terminal() && !global.json {
+        plan::print_events(global, shown)?;
+    } else {
+        plan::note_events(shown);
+    }
+    if !others.is_empty() {
+        note(&format!("and {} more; --dry-run lists all", others.len()));
+    }
+    Ok(())
+}
+
+fn print_result(plan: &ErasurePlan, result: ErasureResult) {
     let cancelled = counted(result.cancelled_deliveries, "delivery");
     done(&format!(
         "erased {} and cancelled {cancelled}",
@@ -106,26 +197,13 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
             describe_rejected_count(result.deleted_rejected_requests)
         ));
     }
-    Ok(())
-}
 
-/// Lists the events that would be erased: all in a dry run, otherwise as many as fit on the screen.
-fn print_events(global: &Global, args: &Args, plan: &ErasurePlan) -> Result<()> {
-    let total = plan.events.len();
-    let row_count = if args.dry_run {
-        total
-    } else {
-        total.min(SHOWN_EVENTS)
-    };
-
-    List::new(global.json, &COLUMNS).print(&plan.events[..row_count], cells)?;
-    if row_count < total {
-        note(&format!(
-            "and {} more; --dry-run lists all",
-            total - row_count
-        ));
+    if let Some(partial) = describe_partial(plan) {
+        note(&format!("Kept {partial} with a partial match."));
     }
-    Ok(())
+    if !plan.events.is_empty() {
+        note("Keep the receipt. After a restore, --from-receipt erases these events again.");
+    }
 }
 
 fn question(plan: &ErasurePlan) -> String {
@@ -153,6 +231,7 @@ fn query(args: &Args) -> Result<ErasureQuery> {
         events,
         q,
         containing,
+        include_partial: args.include_partial,
         sources: args.source.clone(),
         from,
         until,
@@ -160,7 +239,7 @@ fn query(args: &Args) -> Result<ErasureQuery> {
     })
 }
 
-fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
+fn summarize(args: &Args, query: &ErasureQuery, plan: &ErasurePlan) {
     for key in &query.events {
         let is_planned = plan.events.iter().any(|event| event.key() == *key);
         if !is_planned {
@@ -169,7 +248,8 @@ fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
     }
 
     match query.containing {
-        Some(_) => summarize_scan(plan, SHOWN_UNREADABLE, "they stay"),
+        Some(_) if args.dry_run => summarize_scan(plan, MAX_NAMED, "they stay"),
+        Some(_) => summarize_scan(plan, SHOWN_LEFT_OUT, "they stay"),
         None => note(&format!(
             "Found {}.",
             describe_event_count(plan.events.len())
@@ -177,8 +257,8 @@ fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
     }
 }
 
-async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResult> {
-    let mut total = ErasureResult::default();
+/// Erases what the plan selects. `total` also counts what was erased before an error.
+async fn erase(inspector: &Inspector, plan: &ErasurePlan, total: &mut ErasureResult) -> Result<()> {
     for erasure in erasures(plan) {
         let result = inspector.erase(&erasure).await.with_context(|| {
             format!(
@@ -192,7 +272,7 @@ async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResul
         total.cancelled_deliveries += result.cancelled_deliveries;
         total.deleted_rejected_requests += result.deleted_rejected_requests;
     }
-    Ok(total)
+    Ok(())
 }
 
 /// Divides a plan into requests, with the newest events of each source first.
@@ -237,6 +317,7 @@ mod tests {
             sequence,
             event_type: None,
             received_at: Timestamp(OffsetDateTime::UNIX_EPOCH),
+            text_match: None,
         };
         let plan = ErasurePlan {
             events: (1..=2_500).map(event).collect(),

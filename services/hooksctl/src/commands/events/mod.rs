@@ -5,6 +5,7 @@ mod export;
 mod hints;
 mod list;
 mod plan;
+mod receipt;
 mod show;
 
 pub(crate) use hints::search_hints;

@@ -7,21 +7,25 @@ use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::EventSelection;
 use crate::client::Inspector;
 use crate::error::CommandError;
-use crate::output::fields::time;
+use crate::output::fields::{List, time};
 use crate::output::{Column, Screen, counted, grouped, note, printable};
 use anyhow::Result;
-use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
+use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent, TextMatch};
 
-/// The maximum number of unreadable events that `list` and `export` print, because nobody would
-/// check more by hand. An event is *unreadable* if the inspector could not search its body.
-const MAX_NAMED: usize = 100;
-/// The maximum number of events in a plan, which limits its memory to about 100 MB.
+/// The maximum number of partial matches, and of unreadable events, that a summary names, because
+/// nobody would check more by hand. An event is *unreadable* if the inspector could not search its
+/// body.
+pub const MAX_NAMED: usize = 100;
+/// The maximum number of events in a plan, which limits its memory to a few hundred MB.
 const MAX_PLANNED: usize = 1_000_000;
+/// The width that shows an address of ordinary length, and what precedes it.
+const MATCH_WIDTH: usize = 44;
 
-pub const COLUMNS: [Column; 3] = [
+const COLUMNS: [Column; 4] = [
     Column::left("Event"),
     Column::left("Type"),
     Column::left("Received"),
+    Column::left("Match").never_cut_below(MATCH_WIDTH),
 ];
 
 /// Requests all parts of a plan, one after the other, and joins them.
@@ -39,8 +43,10 @@ pub(crate) async fn whole_plan(
             .await
             .inspect_err(|_| screen.clear())?;
         plan.events.extend(part.events);
+        plan.partial.extend(part.partial);
         plan.unreadable.extend(part.unreadable);
         plan.rejected_requests.extend(part.rejected_requests);
+        plan.partial_rejected_requests += part.partial_rejected_requests;
         plan.scanned += part.scanned;
 
         query.cursor = part.next;
@@ -48,7 +54,7 @@ pub(crate) async fn whole_plan(
             screen.clear();
             return Ok(plan);
         }
-        if plan.events.len() + plan.unreadable.len() > MAX_PLANNED {
+        if plan.events.len() + plan.partial.len() + plan.unreadable.len() > MAX_PLANNED {
             screen.clear();
             let message =
                 "too many events for one plan: select fewer by source, or with --since or --until";
@@ -75,13 +81,34 @@ pub fn describe_event_count(count: usize) -> String {
     counted(count as i64, "event")
 }
 
-pub fn cells(event: &PlannedEvent) -> Vec<String> {
+/// Lists events on standard output, with their matches if they have any.
+pub fn print_events(global: &Global, events: &[PlannedEvent]) -> Result<()> {
+    let has_matches = events.iter().any(|event| event.text_match.is_some());
+    let columns = &COLUMNS[..COLUMNS.len() - usize::from(!has_matches)];
+    List::new(global.json, columns).print(events, cells)
+}
+
+/// Lists events on standard error.
+pub fn note_events(events: &[PlannedEvent]) {
+    for event in events {
+        note(&format!("  {}", cells(event).join("  ")));
+    }
+}
+
+fn cells(event: &PlannedEvent) -> Vec<String> {
     let event_type = event.event_type.as_deref().unwrap_or("(no type)");
-    vec![
+    let mut cells = vec![
         printable(&event.key().to_string()),
         printable(event_type),
         time(event.received_at),
-    ]
+    ];
+    cells.extend(event.text_match.as_ref().map(describe_match));
+    cells
+}
+
+fn describe_match(found: &TextMatch) -> String {
+    let extent = if found.whole { "" } else { "part in " };
+    printable(&format!("{extent}{}: {}", found.place, found.excerpt))
 }
 
 /// Finds the events that contain the text of `--containing`, for `list` and `export`, and prints a
@@ -98,6 +125,7 @@ pub(crate) async fn scan(
 
     let query = ErasureQuery {
         containing: selection.containing.clone(),
+        include_partial: selection.include_partial,
         sources: selection.source.iter().cloned().collect(),
         from,
         until,
@@ -112,8 +140,8 @@ pub(crate) async fn scan(
     Ok(Some(plan))
 }
 
-/// Prints what a scan has found, and lists up to `max_named` unreadable events. `consequence` says
-/// what happens to unreadable events, such as "they are left out".
+/// Prints what a scan has found, and lists up to `max_named` unreadable events and as many partial
+/// matches. `consequence` says what happens to both, such as "they are left out".
 pub fn summarize_scan(plan: &ErasurePlan, max_named: usize, consequence: &str) {
     let matches = describe_event_count(plan.events.len());
     let unreadable = counted(plan.unreadable.len() as i64, "body");
@@ -144,4 +172,36 @@ pub fn summarize_scan(plan: &ErasurePlan, max_named: usize, consequence: &str) {
     note(&format!(
         "Found {rejected} with the text, or with a body that could not be read."
     ));
+
+    summarize_partial(plan, max_named, consequence);
+}
+
+fn summarize_partial(plan: &ErasurePlan, max_named: usize, consequence: &str) {
+    let Some(partial) = describe_partial(plan) else {
+        return;
+    };
+    note(&format!(
+        "The text is only a part of a longer one, or has other accents, in {partial}, so \
+         {consequence}."
+    ));
+
+    let (named, others) = plan.partial.split_at(plan.partial.len().min(max_named));
+    note_events(named);
+    if !others.is_empty() {
+        note(&format!("  and {} more", grouped(others.len() as i64)));
+    }
+    note("To include them, add --include-partial.");
+}
+
+/// Counts what a plan leaves out because its match is partial. `None` if there is nothing.
+pub fn describe_partial(plan: &ErasurePlan) -> Option<String> {
+    let events = counted(plan.partial.len() as i64, "other event");
+    let rejected = counted(plan.partial_rejected_requests, "other rejected request");
+
+    match (plan.partial.len(), plan.partial_rejected_requests) {
+        (0, 0) => None,
+        (_, 0) => Some(events),
+        (0, _) => Some(rejected),
+        _ => Some(format!("{events} and {rejected}")),
+    }
 }

@@ -14,6 +14,8 @@ use crate::push::store::deliveries::ids_by_event;
 use crate::ui::fields::copyable;
 use crate::ui::links::event_name;
 use crate::ui::wording::{Tone, date_and_age, date_and_age_or, recent_time, time_ago};
+use hooks_core::Timestamp;
+use hooks_inspector_api::erasure::{EventKey, ReceiptLine};
 use maud::html;
 
 pub(crate) async fn show(
@@ -29,6 +31,14 @@ pub(crate) async fn show(
     };
 
     let surrounding = SurroundingList::read(context, ListPosition::of_event(&event)).await?;
+
+    let receipt = ReceiptLine {
+        event: EventKey {
+            source: source.to_owned(),
+            sequence,
+        },
+        received_at: Timestamp(event.received_at),
+    };
 
     let notice = ResultCard::new(
         Tone::Idle,
@@ -51,6 +61,15 @@ pub(crate) async fn show(
                     (date_and_age_or(event.provider_timestamp, "none given"))
                 }
                 dt { "Erased" } dd { (date_and_age(erased_at)) }
+                dt { "Receipt" } dd {
+                    (copyable("receipt", &receipt.to_string()))
+                    p.hint {
+                        "Keep this line in a file, so that you can "
+                        a href="/help/guides/erase#erase-again-after-a-restore" {
+                            "erase the event again after a restore"
+                        } "."
+                    }
+                }
             }
             @for detail in &deliveries { (delivery::facts(detail)) }
         }

@@ -45,11 +45,32 @@ const BATCH_BYTES: i64 = 8 << 20;
 /// its body.
 const BATCH_REJECTED: i64 = 50;
 
+/// What a plan says about every event.
+#[derive(FromRow)]
+pub(super) struct EventRow {
+    source: String,
+    sequence: i64,
+    event_type: Option<String>,
+    received_at: Timestamp,
+}
+
+impl From<EventRow> for PlannedEvent {
+    fn from(row: EventRow) -> Self {
+        Self {
+            source: row.source,
+            sequence: row.sequence,
+            event_type: row.event_type,
+            received_at: row.received_at,
+            text_match: None,
+        }
+    }
+}
+
 /// An event with the parts that a scan searches: its path and query, headers and body.
 #[derive(FromRow)]
 pub(super) struct EventContent {
     #[from_row(flatten)]
-    pub event: PlannedEvent,
+    pub event: EventRow,
     pub target: Vec<u8>,
     pub headers: Vec<u8>,
     pub body: Vec<u8>,
@@ -113,7 +134,7 @@ pub(crate) async fn find(
         return Ok(None);
     };
 
-    let intact_event = db
+    let intact_event: Option<EventRow> = db
         .find(query!(INTACT {
             source: event.source,
             sequence: event.sequence,
@@ -121,7 +142,7 @@ pub(crate) async fn find(
             day_end: day.end()
         }))
         .await?;
-    Ok(intact_event)
+    Ok(intact_event.map(PlannedEvent::from))
 }
 
 /// Finds a day between `from` and `until` whose partition is detached, but will be attached again

@@ -139,7 +139,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
         let has_more = args.keep_first(&mut scan.events, |event| {
             (event.received_at, event.sequence)
         });
-        List::new(global.json, &plan::COLUMNS).print(&scan.events, plan::cells)?;
+        plan::print_events(global, &scan.events)?;
         if has_more {
             note("There are more. Show them with --limit.");
         }

@@ -1,0 +1,206 @@
+//! Removes the encodings in which a request can hide a text. It doesn't parse the request, so it
+//! also works on broken JSON, and on JSON or URLs inside strings.
+
+use super::boundary::end_of_local_part;
+use bytes::Bytes;
+use hooks_filter::BodyFormat;
+use hooks_verify::Header;
+use html5gum::{Token, Tokenizer};
+use percent_encoding::percent_decode_str;
+use std::borrow::Cow;
+
+/// How many times each encoding is removed. A URL in JSON in a JSON string in a form needs three
+/// rounds.
+const ROUNDS: usize = 3;
+/// The first bytes of gzip (RFC 1952).
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+/// The length of the longest name of an HTML entity, in bytes.
+const MAX_ENTITY_NAME: usize = 31;
+
+/// Removes one kind of escapes. Returns `None` if the text has none.
+type Decoder = fn(&str) -> Option<String>;
+
+/// The text as it is, and then after each step of removing escapes.
+pub fn decodings(text: &str) -> impl Iterator<Item = Cow<'_, str>> {
+    steps(text, decode_percent)
+}
+
+/// The text without any escapes.
+pub fn decoded(text: &str) -> Cow<'_, str> {
+    decodings(text).last().unwrap_or_default()
+}
+
+/// As [`decoded`], but reads a plus as a space where a form has written it.
+pub fn decoded_as_form(text: &str) -> Cow<'_, str> {
+    steps(text, decode_form).last().unwrap_or_default()
+}
+
+fn steps(text: &str, decode_url: Decoder) -> impl Iterator<Item = Cow<'_, str>> {
+    let round: [Decoder; 3] = [decode_json_escapes, decode_url, decode_entities];
+    let mut decoders = [round; ROUNDS].into_iter().flatten();
+
+    std::iter::successors(Some(Cow::Borrowed(text)), move |text| {
+        decoders.find_map(|decode| decode(text)).map(Cow::Owned)
+    })
+}
+
+/// Splits a text into pieces that may be JSON strings or form values. The text is also split at
+/// `=`, so Base64 loses its padding.
+pub fn values(text: &str) -> impl Iterator<Item = &str> {
+    // In a multipart form, a value lies between an empty line and the next boundary.
+    let parts = text
+        .split("\r\n--")
+        .filter_map(|part| part.split_once("\r\n\r\n"))
+        .map(|(_headers, value)| value);
+
+    std::iter::once(text)
+        .chain(parts)
+        .flat_map(|text| text.split(['"', '&', '=']))
+}
+
+/// Decompresses the body and converts it from its character set. None if it cannot be decompressed.
+pub fn body_text(headers: &[Header], body: &Bytes) -> Option<Bytes> {
+    let format = BodyFormat::from_headers(headers);
+    let mut body = format.decompress(body).ok()?;
+
+    // Some senders compress without saying so.
+    if body.starts_with(&GZIP_MAGIC) {
+        let gzip = BodyFormat::from_headers(&[(b"content-encoding".to_vec(), b"gzip".to_vec())]);
+        body = gzip.decompress(&body).ok()?;
+    }
+    Some(format.text(&body))
+}
+
+/// Reads bytes as UTF-8, and any invalid bytes as Latin-1.
+pub fn as_text(bytes: &[u8]) -> Cow<'_, str> {
+    if let Ok(text) = std::str::from_utf8(bytes) {
+        return text.into();
+    }
+
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text.into()
+}
+
+/// Decodes escapes such as `%40`. Returns `None` if the text has none.
+fn decode_percent(text: &str) -> Option<String> {
+    let decoded: Cow<'_, [u8]> = percent_decode_str(text).into();
+    if decoded.len() == text.len() {
+        return None;
+    }
+    Some(as_text(&decoded).into_owned())
+}
+
+/// As [`decode_percent`], but a plus in front of an encoded address is a space, as in
+/// `Hi+ada%40example.com`. Whoever encodes the `@` also encodes a plus that belongs to the address.
+fn decode_form(text: &str) -> Option<String> {
+    let mut spaced = text.to_owned();
+    for (at, _) in text.match_indices('+') {
+        if end_of_local_part(&text[at..]) == Some('%') {
+            spaced.replace_range(at..=at, " ");
+        }
+    }
+    decode_percent(&spaced)
+}
+
+/// Decodes HTML entities such as `&#64;` and `&euml;`. Returns `None` if the text has none.
+fn decode_entities(text: &str) -> Option<String> {
+    let mut decoded = String::new();
+    let mut copied = 0;
+    for (at, _) in text.match_indices('&') {
+        if let Some((characters, length)) = entity(&text[at..]) {
+            decoded.push_str(&text[copied..at]);
+            decoded.push_str(&characters);
+            copied = at + length;
+        }
+    }
+
+    if copied == 0 {
+        return None;
+    }
+    Some(decoded + &text[copied..])
+}
+
+/// Decodes the entity at the start of a text. Returns its characters and its length in bytes.
+fn entity(text: &str) -> Option<(String, usize)> {
+    let name_length = text["&".len()..]
+        .bytes()
+        .take(MAX_ENTITY_NAME)
+        .take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'#')
+        .count();
+    let entity = text.get(..name_length + "&;".len())?;
+    if !entity.ends_with(';') {
+        return None;
+    }
+
+    let mut characters = String::new();
+    for token in Tokenizer::new(entity).flatten() {
+        if let Token::String(part) = token {
+            characters.push_str(&String::from_utf8_lossy(&part.value));
+        }
+    }
+
+    if characters == entity {
+        return None;
+    }
+    Some((characters, entity.len()))
+}
+
+/// Decodes the escapes of JSON. Invalid ones stay as they are. Returns `None` if the text has none.
+fn decode_json_escapes(text: &str) -> Option<String> {
+    let mut decoded = String::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once('\\') {
+        let (character, length) = json_escape(after).unwrap_or(('\\', 0));
+        decoded.push_str(before);
+        decoded.push(character);
+        rest = after.get(length..)?;
+    }
+
+    // Every escape is longer than its character.
+    if decoded.len() + rest.len() >= text.len() {
+        return None;
+    }
+    Some(decoded + rest)
+}
+
+/// Decodes the escape at the start of `after`, the text that follows a backslash. Returns the
+/// character and the escape's length in bytes, without the backslash.
+fn json_escape(after: &str) -> Option<(char, usize)> {
+    let character = match after.chars().next()? {
+        plain @ ('"' | '\\' | '/') => plain,
+        'b' => '\u{8}',
+        'f' => '\u{c}',
+        'n' => '\n',
+        'r' => '\r',
+        't' => '\t',
+        'u' => return unicode_escape(after),
+        _ => return None,
+    };
+    Some((character, 1))
+}
+
+/// Reads `u00e9`, or a surrogate pair such as `ud83d\ude00`.
+fn unicode_escape(after: &str) -> Option<(char, usize)> {
+    const SINGLE_BYTES: usize = "u00e9".len();
+    const PAIR_BYTES: usize = r"ud83d\ude00".len();
+
+    let unit = |text: &str| u16::from_str_radix(text.get(..4)?, 16).ok();
+    let first = unit(after.get(1..)?)?;
+    let second = after
+        .get(SINGLE_BYTES..)
+        .and_then(|rest| unit(rest.strip_prefix("\\u")?));
+
+    let character = char::decode_utf16(std::iter::once(first).chain(second))
+        .next()?
+        .ok()?;
+    let length = if character.len_utf16() == 1 {
+        SINGLE_BYTES
+    } else {
+        PAIR_BYTES
+    };
+    Some((character, length))
+}
