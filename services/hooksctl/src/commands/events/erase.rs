@@ -48,7 +48,8 @@ const MAX_BLOCKS: usize = 50;
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "hooksctl events erase [OPTIONS] <EVENTS|--where|--containing|--from-receipt>"
+    override_usage = "hooksctl events erase [OPTIONS] <EVENTS|--where|--containing>
+       hooksctl events erase [OPTIONS] --from-receipt <FILE>"
 )]
 #[command(group(
     clap::ArgGroup::new("selection")
