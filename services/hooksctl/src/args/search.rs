@@ -27,7 +27,7 @@ pub struct SearchArgs {
     #[arg(long, value_name = "TEXT")]
     containing: Option<String>,
     /// Also where that text is part of a longer one
-    #[arg(long, requires = "containing")]
+    #[arg(long)]
     include_partial: bool,
 }
 
@@ -70,6 +70,11 @@ impl SearchArgs {
             return Err(
                 CommandError::usage("use only one of a search, --search and --containing").into(),
             );
+        }
+
+        // clap ignores `requires` if another option conflicts with the required one.
+        if self.include_partial && self.containing.is_none() {
+            return Err(CommandError::usage("--include-partial needs --containing").into());
         }
 
         let text = self.search.clone().unwrap_or_else(|| words.join(" "));

@@ -27,4 +27,6 @@ async fn containing_finds_what_erase_finds_and_only_for_administrators() {
 
     let output = events(&relay, ADMIN, "list a=1 --containing ada").await;
     assert_says(&output, 2, &["only one of"]);
+    let output = events(&relay, ADMIN, "list --type a --include-partial").await;
+    assert_says(&output, 2, &["needs --containing"]);
 }
