@@ -167,7 +167,6 @@ async fn ambiguous_period_is_refused_in_requests_and_deletes_nothing_in_a_row() 
     for command in [
         "sources add shop --verifier publish --retention 6m",
         "events erase --containing ada --until 6m --yes",
-        "deliveries cancel --subscription shop --until 6m --yes",
     ] {
         assert_refused(&ctl(&relay, command).await, &[READINGS]);
     }

@@ -266,13 +266,8 @@ impl StreamReader {
             filter,
             ..
         } = self.options.clone();
-        match find_expired(&endpoint, &source, cursor, newest).await {
-            Ok(Some(missed)) => {
-                self.enqueue(StreamItem::Comment(Comment::Expired(missed)))
-                    .await?
-            }
-            Ok(None) => {}
-            Err(error) => return Some(Err(error)),
+        if let Err(error) = self.report_expired(cursor, newest).await? {
+            return Some(Err(error));
         }
 
         let query = ListQuery {
@@ -280,20 +275,47 @@ impl StreamReader {
             ..range_query(&(cursor + 1..=newest))
         };
         let mut events = std::pin::pin!(endpoint.events(&source, &query));
+        // Retention keeps the events that a subscription needs, so more may be missing after those.
+        let sees_holes = cursor > 0 && filter.is_none();
+        let mut previous: Option<i64> = None;
         while let Some(event) = events.next().await {
-            match event {
-                Ok(mut message) => {
-                    message.moves_cursor = true;
-                    self.enqueue(StreamItem::Message(Box::new(message))).await?;
-                }
+            let mut message = match event {
+                Ok(message) => message,
                 Err(error) => return Some(Err(error)),
+            };
+
+            if sees_holes
+                && let Some(previous) = previous
+                && message.sequence > previous + 1
+                && let Err(error) = self.report_expired(previous, newest).await?
+            {
+                return Some(Err(error));
             }
+            previous = Some(message.sequence);
+
+            message.moves_cursor = true;
+            self.enqueue(StreamItem::Message(Box::new(message))).await?;
         }
 
         if query.filter.is_some() {
             self.enqueue(StreamItem::Filtered { last: newest }).await?;
         }
         Some(Ok(()))
+    }
+
+    /// Passes on which events directly after `cursor` retention has deleted, if any.
+    async fn report_expired(&mut self, cursor: i64, newest: i64) -> Option<Result<()>> {
+        let ReaderOptions {
+            endpoint, source, ..
+        } = &self.options;
+        match find_expired(endpoint, source, cursor, newest).await {
+            Ok(Some(missed)) => {
+                let comment = StreamItem::Comment(Comment::Expired(missed));
+                self.enqueue(comment).await.map(Ok)
+            }
+            Ok(None) => Some(Ok(())),
+            Err(error) => Some(Err(error)),
+        }
     }
 
     /// Advances the position past an item, and queues it. Waits while the queue is full.

@@ -2,7 +2,7 @@
 
 use super::named::{DeliveryAction, Failures, find_one};
 use crate::args::Global;
-use crate::args::period::{Period, PeriodBounds, refuse_ambiguous};
+use crate::args::period::{Period, PeriodBounds};
 use crate::args::state::one_of;
 use crate::client::Inspector;
 use crate::error::CommandError;
@@ -23,7 +23,6 @@ use std::cmp::Reverse;
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
-#[command(mut_arg("until", refuse_ambiguous))]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
     #[arg(conflicts_with_all = ["since", "until", "state", "include_given_up", "dry_run"])]

@@ -182,15 +182,7 @@ fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
 
 /// Reads UTF-8, or UTF-16 with a byte order mark, which PowerShell's `>` writes.
 fn decode(bytes: &[u8]) -> String {
-    let to_unit = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8_lossy(bytes).into_owned(),
-    };
-
-    let (pairs, _) = bytes.as_chunks::<2>();
-    let units: Vec<u16> = pairs.iter().copied().map(to_unit).collect();
-    String::from_utf16_lossy(&units)
+    encoding_rs::UTF_8.decode(bytes).0.into_owned()
 }
 
 #[cfg(test)]
