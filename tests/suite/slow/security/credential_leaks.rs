@@ -19,7 +19,9 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
     }
 
     let relay = relay
-        .restart(&with_sources("  changed: {verifier: github, secret: KEY}"))
+        .restart(&with_sources(
+            "  changed: {verifier: github, secret: KEY, retention: 30d}",
+        ))
         .await;
 
     for source in ["lab", "changed"] {
