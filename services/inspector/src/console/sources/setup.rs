@@ -219,14 +219,14 @@ impl<'a> SetupPage<'a> {
         let work = html! {
             div {
                 (crumb((name, &path(name))))
-                (heading(&title, format!("Connect {} to the relay, and see its first request.", self.provider())))
+                (heading(&title, html! {
+                    "Connect " (self.provider()) " to the relay, and see its first request."
+                    (self.subscribe_first())
+                }))
             }
             (notice(self.context))
             (messages)
-            div id="steps" data-fresh=[refresh] {
-                (self.subscribe_first())
-                (errors.render_above(task::steps(&steps)))
-            }
+            div id="steps" data-fresh=[refresh] { (errors.render_above(task::steps(&steps))) }
             // `fresh.js` refreshes the page from this link, because the page's own URL may be the
             // target of a form.
             a id="fresh-from" href=(link) hidden {}
@@ -252,11 +252,11 @@ impl<'a> SetupPage<'a> {
         let source = self.source;
         let has_receiver = source.subscriptions + source.listeners > 0;
 
-        html! { @if !has_receiver && source.last_provider_sequence.is_none() { p.quiet {
-            "If your handler is deployed, "
+        html! { @if !has_receiver && source.last_provider_sequence.is_none() {
+            " If your handler is deployed, "
             a href=(new_subscription_path(&source.name)) target="_blank" { "subscribe it first" }
             ", so that it gets every event as it arrives."
-        } } }
+        } }
     }
 
     /// The sequence of the provider's newest event, if it has arrived since the last change.
