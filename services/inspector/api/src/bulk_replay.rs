@@ -218,15 +218,15 @@ impl ReplayTotals {
         add(&mut self.not_reached, |result| &result.not_reached);
     }
 
-    /// What follows the number of events that a filter leaves out, such as ` (2 because it cannot
-    /// read the body)`. Empty if it can read all of them.
+    /// What follows the number of events that a filter leaves out, such as ` (2 unreadable)`. Empty
+    /// if it can read all of them.
     pub fn unreadable_remark(&self) -> String {
         if self.unreadable == 0 {
             return String::new();
         }
 
         let count = grouped(self.unreadable.into());
-        format!(" ({count} because it cannot read the body)")
+        format!(" ({count} unreadable)")
     }
 
     /// A sentence about the events that need no replay, if there are any.

@@ -160,7 +160,7 @@ async fn commands_and_pages_say_why_the_event_was_not_sent() {
 
     let replay = ["replay", "shop/1", "--subscription", "large"];
     let refusal = relay.try_ctl_with(&replay, &[]).await.stderr;
-    assert_has(&refusal, &["nothing was sent", "cannot read the body"]);
+    assert_has(&refusal, &["nothing was sent", "1 event (1 unreadable)"]);
 
     let advice = run(&relay, "subscriptions show large").await.stdout;
     assert_has(&advice, &["1 unreadable event was not sent"]);

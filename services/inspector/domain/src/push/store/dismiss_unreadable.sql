@@ -3,14 +3,12 @@
 with dismissed as (
     delete from hooks_relay.unreadable_events
     where subscription_id = $subscription_id::text
-        and sequence <= (
-            select max(sequence)
-            from (
-                select sequence from hooks_relay.unreadable_events
-                where subscription_id = $subscription_id and sequence <= $last_sequence::bigint
-                order by sequence
-                limit $limit::bigint
-            ) batch)
+        -- With a range instead of an array, PostgreSQL may scan the whole table for each batch.
+        and sequence = any(array(
+            select sequence from hooks_relay.unreadable_events
+            where subscription_id = $subscription_id and sequence <= $last_sequence::bigint
+            order by sequence
+            limit (select $limit::bigint)))
     returning source, sequence
 )
 select source, count(*) as count, min(sequence) as first, max(sequence) as last
