@@ -23,6 +23,12 @@ create table hooks_relay.retention_clock (
 );
 insert into hooks_relay.retention_clock default values;
 
+-- Space that maintenance sets aside while it keeps expired events. On a full disk it empties this
+-- table, to have room for copying the events that remain of a day. The `filler` means nothing.
+create unlogged table hooks_relay.spare_space (
+    filler text not null
+);
+
 select hooks_relay.lock_for_migration('hooks_relay.last_maintenance');
 alter table hooks_relay.last_maintenance
     -- The run has left `kept_events` past their retention, which take `kept_bytes`.

@@ -88,7 +88,10 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
             },
             source: source.clone(),
             filter: args.matching.filter.clone(),
-            catch_up: CatchUp::List,
+            catch_up: match args.matching.filter {
+                Some(_) => CatchUp::List,
+                None => CatchUp::FilledBackfill,
+            },
         };
         streams.push(follow(options, args.after));
     }

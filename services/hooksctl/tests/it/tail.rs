@@ -39,10 +39,13 @@ async fn after_starts_with_the_next_event_even_if_it_is_stale() {
     store_demo(&relay, "fresh", b"{}").await;
 
     for (limit, expected) in [("5", 101..=105), ("251", 101..=351)] {
-        let tail = ["tail", "demo", "--after", "100", "--limit", limit, "--json"];
-        let output = as_listener(&relay).run(&tail).await.expect_success();
+        for filter in [&[][..], &["--where", r#"{"method": "POST"}"#]] {
+            let tail = ["tail", "demo", "--after", "100", "--limit", limit, "--json"];
+            let tail = [&tail, filter].concat();
+            let output = as_listener(&relay).run(&tail).await.expect_success();
 
-        assert_eq!(sequences(&output.stdout), Vec::from_iter(expected));
+            assert_eq!(sequences(&output.stdout), Vec::from_iter(expected.clone()));
+        }
     }
 }
 

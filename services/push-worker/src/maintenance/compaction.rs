@@ -70,7 +70,7 @@ pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
         let day = Day(partition.day);
         let mut outcome = compact_partition(run, &partition).await;
         if is_disk_full(&outcome) {
-            outcome = truncate_and_compact(run, &partition).await;
+            outcome = compact_with_spare_space(run, &partition).await;
         }
         if is_disk_full(&outcome) {
             days_without_space += 1;
@@ -109,18 +109,32 @@ pub async fn compact(run: &mut MaintenanceRun<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-fn is_disk_full(outcome: &Result<CompactionOutcome, Error>) -> bool {
+/// Sets space aside while events are kept past their retention, because those may fill the disk and
+/// leave no day that could be dropped whole.
+pub async fn set_space_aside(run: &MaintenanceRun<'_>) -> Result<(), Error> {
+    if run.report.kept.events == 0 {
+        return Ok(());
+    }
+
+    let inserted = run.connection.run(query!(statements::SET_SPACE_ASIDE));
+    let result = inserted.await.map(drop).map_err(Error::from);
+    if is_disk_full(&result) {
+        return Ok(());
+    }
+    result
+}
+
+fn is_disk_full<T>(outcome: &Result<T, Error>) -> bool {
     matches!(outcome, Err(Error::Database(error)) if error.code() == Some(&SqlState::DISK_FULL))
 }
 
-/// Makes room for the copy on a full disk, and tries again. A plain `vacuum` needs no room to give
-/// back the empty pages behind a table's last row.
-async fn truncate_and_compact(
+/// Makes room for the copy on a full disk, and tries again.
+async fn compact_with_spare_space(
     run: &MaintenanceRun<'_>,
     partition: &PastPartition,
 ) -> Result<CompactionOutcome, Error> {
-    let statement = format!("vacuum hooks_relay.{}", Day(partition.day).partition());
-    run.connection.batch_execute(&statement).await?;
+    let statement = "truncate hooks_relay.spare_space";
+    run.connection.batch_execute(statement).await?;
     compact_partition(run, partition).await
 }
 

@@ -146,6 +146,8 @@ async fn run_locked(
     run.begin_step().await?;
     let result = compaction::compact(&mut run).await;
     run.tolerate("compaction", result)?;
+    let result = compaction::set_space_aside(&run).await;
+    run.tolerate("spare space", result)?;
 
     let report = run.finish()?;
     if report.blocked == 0 {

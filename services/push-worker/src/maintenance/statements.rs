@@ -27,6 +27,11 @@ hooks_core::statements! {
     pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $day";
     pub RECORD_VACUUM_TIMEOUT =
         "update hooks_relay.partition_usage set timed_out_at = now() where day = $day";
+    /// Sets 16 MiB aside, unless that has been done. A row is too short to be compressed.
+    pub SET_SPACE_ASIDE =
+        "insert into hooks_relay.spare_space (filler)
+         select repeat(' ', 1900) from generate_series(1, 8192)
+         where (select pg_relation_size('hooks_relay.spare_space') = 0)";
     /// The name of a partition's primary key, quoted for a statement.
     pub PRIMARY_KEY =
         "select quote_ident(conname) from pg_constraint

@@ -43,6 +43,9 @@ pub enum CatchUp {
     /// From the list, whatever their age. Those that are stored while the reader connects still
     /// come from the backfill.
     ListThenBackfill,
+    /// From the backfill, and whatever that skips from the list, which is much slower. It doesn't
+    /// work with a filter, under which most holes in the sequences are no skipped events.
+    FilledBackfill,
     /// Only from the list, so that no event is ever skipped as stale.
     List,
 }
@@ -232,25 +235,38 @@ impl StreamReader {
         self.enqueue(StreamItem::Connected(connected)).await?;
 
         let Connected { cursor, newest, .. } = connected;
-        if self.options.catch_up != CatchUp::Backfill
+        let catch_up = self.options.catch_up;
+        if matches!(catch_up, CatchUp::ListThenBackfill | CatchUp::List)
             && let Err(error) = self.fetch(cursor, newest).await?
         {
             return Some(format!("{error:#}"));
         }
 
         // A live stream doesn't know the cursor, so the server can't notice that it is ahead.
-        if self.options.catch_up == CatchUp::List && cursor > newest {
+        if catch_up == CatchUp::List && cursor > newest {
             self.enqueue(StreamItem::Comment(Comment::AheadOfLog))
                 .await?;
         }
 
         loop {
-            match connection.next().await {
+            let item = match connection.next().await {
                 Ok(StreamItem::Message(message))
-                    if message.moves_cursor && message.sequence <= cursor => {}
-                Ok(item) => self.enqueue(item).await?,
+                    if message.moves_cursor && message.sequence <= cursor =>
+                {
+                    continue;
+                }
+                Ok(item) => item,
                 Err(end) => return Some(end.to_string()),
+            };
+
+            if catch_up == CatchUp::FilledBackfill
+                && let StartPosition::After(position) = self.position
+                && let Some(passed) = passed_before(&item)
+                && let Err(error) = self.fetch(position, passed).await?
+            {
+                return Some(format!("{error:#}"));
             }
+            self.enqueue(item).await?;
         }
     }
 
@@ -308,6 +324,11 @@ impl StreamReader {
         let ReaderOptions {
             endpoint, source, ..
         } = &self.options;
+        // A backfill reports them itself.
+        if self.options.catch_up == CatchUp::FilledBackfill {
+            return Some(Ok(()));
+        }
+
         match find_expired(endpoint, source, cursor, newest).await {
             Ok(Some(missed)) => {
                 let comment = StreamItem::Comment(Comment::Expired(missed));
@@ -363,6 +384,17 @@ impl StreamReader {
             || error.is_exit(Exit::NotFound)
             || error.is_exit(Exit::Usage);
         is_rejected || (error.is_exit(Exit::Failure) && !self.has_connected)
+    }
+}
+
+/// The last sequence that the server may have skipped before it sent this item.
+fn passed_before(item: &StreamItem) -> Option<i64> {
+    match item {
+        StreamItem::Message(message) if message.moves_cursor => Some(message.sequence - 1),
+        StreamItem::Unreadable { sequence, .. } => Some((*sequence)? - 1),
+        StreamItem::Comment(Comment::Expired(missed)) => Some(missed.first - 1),
+        StreamItem::Comment(Comment::Skipped(missed)) => Some(missed.last),
+        _ => None,
     }
 }
 
