@@ -166,7 +166,7 @@ begin
             with cleared as (
                 update %s
                 set erased_at = clock_timestamp(), body = '', body_sha256 = '', headers = '',
-                    target = '', remote_addr = null, verified_scheme = null
+                    target = '', remote_addr = null, verified_scheme = null, signed_endpoint = null
                 where source = $1 and sequence = any($2) and erased_at is null
                 returning source, sequence, received_at)
             insert into hooks_relay.erased_events (source, sequence, day, key_needed_until)

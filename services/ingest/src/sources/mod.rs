@@ -127,15 +127,6 @@ impl ReadySource {
         own.eq(other.settings.secrets.iter().map(Secret::expose_secret))
     }
 
-    /// The deduplication window for events with an idempotency key. The sender has asked for
-    /// deduplication by sending a key, so `dedupe_window: off` doesn't apply.
-    pub fn idempotency_key_window(&self) -> DedupeWindow {
-        match self.dedupe_window {
-            DedupeWindow::Off => DedupeWindow::DEFAULT,
-            window => window,
-        }
-    }
-
     /// The response to a duplicate. It is the scheme's own response, but with 200 instead of 202.
     /// If the scheme defines no body, the body names the stored event.
     pub fn duplicate_ack(&self, sequence: i64, redelivery: Redelivery) -> Ack {

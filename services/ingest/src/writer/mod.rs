@@ -98,7 +98,7 @@ impl WriterPool {
         let (reply, result) = oneshot::channel();
         let job = StoreJob {
             fingerprint: event.fingerprint(),
-            merge_key: event.dedupe_key,
+            merge_key: event.identity(),
             _delays_stop: delays_stop,
             event,
             origin,

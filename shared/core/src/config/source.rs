@@ -88,11 +88,11 @@ pub enum DedupeWindow {
 }
 
 impl DedupeWindow {
-    /// The window of a source for which nothing is configured.
-    pub const DEFAULT: DedupeWindow = DedupeWindow::For(Duration::from_hours(24));
-    /// The default for a source that recovers events from Stripe. Stripe does not know that an
-    /// event was recovered, so it keeps retrying the event for three days.
-    const STRIPE_RETRIES: DedupeWindow = DedupeWindow::For(Duration::from_hours(72));
+    /// The window of a source for which nothing is configured. Stripe retries for this long.
+    const DEFAULT: DedupeWindow = DedupeWindow::For(Duration::from_hours(72));
+    /// The default for idempotency keys. Senders choose those, and may use one again on another
+    /// day for a new event.
+    const DEFAULT_FOR_KEYS: Duration = Duration::from_hours(24);
     /// The maximum window. `erase_events()` keeps the dedupe key of an erased event for this long.
     const MAX: Duration = Duration::from_hours(72);
 
@@ -148,8 +148,11 @@ pub struct Source {
     /// The top-level `skew_window`, unless it is zero.
     pub default_skew: Option<Duration>,
     /// How long duplicates are detected: the source's own setting, or else the window that recovery
-    /// needs, the top-level setting, or one day.
+    /// needs, the top-level setting, or 72 hours.
     pub dedupe_window: DedupeWindow,
+    /// The same for events that only an idempotency key identifies, with a default of one day. The
+    /// sender has asked for deduplication by sending a key, so `dedupe_window: off` doesn't apply.
+    pub idempotency_key_window: Duration,
     /// The source's own retention, or else the top-level one.
     pub retention: Retention,
     /// The source's own limit for a request's body, in bytes.
@@ -268,6 +271,7 @@ impl SourceReader<'_> {
 
         let recover = self.recover(&table);
         let written_skew = table.duration("skew_window");
+        let written_window = table.parsed("dedupe_window", DedupeWindow::parse);
 
         let source = Source {
             name: self.name.to_owned(),
@@ -276,9 +280,11 @@ impl SourceReader<'_> {
             secret_names,
             skew_window: written_skew.filter(|skew| !skew.is_zero()),
             default_skew: self.defaults.skew_window,
-            dedupe_window: table
-                .parsed("dedupe_window", DedupeWindow::parse)
-                .unwrap_or(self.default_dedupe_window(recover.as_ref())),
+            dedupe_window: written_window.unwrap_or(self.default_dedupe_window(recover.as_ref())),
+            idempotency_key_window: match written_window.or(self.defaults.dedupe_window) {
+                Some(DedupeWindow::For(window)) => window,
+                Some(DedupeWindow::Off) | None => DedupeWindow::DEFAULT_FOR_KEYS,
+            },
             retention: table
                 .parsed("retention", Retention::parse)
                 .unwrap_or(self.defaults.retention),
@@ -346,7 +352,8 @@ impl SourceReader<'_> {
 
     fn default_dedupe_window(&self, recover: Option<&RecoverSettings>) -> DedupeWindow {
         match recover.map(|recover| &recover.provider) {
-            Some(RecoveryProvider::Stripe { .. }) => DedupeWindow::STRIPE_RETRIES,
+            // Stripe does not know that an event was recovered, so it keeps retrying the event.
+            Some(RecoveryProvider::Stripe { .. }) => DedupeWindow::DEFAULT,
             _ => self.defaults.dedupe_window.unwrap_or(DedupeWindow::DEFAULT),
         }
     }

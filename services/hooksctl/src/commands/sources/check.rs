@@ -408,7 +408,8 @@ fn describe_duplicates(method: &SchemeSummary, source: &Source) -> String {
     } else if method.time_protected && !method.is_reusable {
         format!("no id: the same signed content, its timestamp included, {window}")
     } else {
-        format!("no id: only the same Idempotency-Key and body {window}")
+        let window = describe_duration(source.idempotency_key_window);
+        format!("no id: only the same Idempotency-Key and body within {window}")
     }
 }
 
