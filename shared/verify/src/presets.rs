@@ -2,6 +2,7 @@
 //! the configuration.
 
 use crate::SummaryFields;
+use crate::config::scheme_tree::override_keys;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -18,16 +19,37 @@ struct PresetEntry {
     #[serde(default)]
     more_methods: Vec<String>,
     signature_check: Option<SignatureCheck>,
+    /// For an alias, only the keys that differ from those of its target.
     verify: Option<Value>,
     setup: Option<Setup>,
     summary: Option<SummaryFields>,
 }
 
 static ENTRIES: LazyLock<BTreeMap<String, PresetEntry>> = LazyLock::new(|| {
-    serde_json::from_str(include_str!("presets.json")).unwrap_or_else(|error| {
+    let mut entries = serde_json::from_str(include_str!("presets.json")).unwrap_or_else(|error| {
         unreachable!("presets.json is part of the build and tested: {error}")
-    })
+    });
+    complete_aliases(&mut entries);
+    entries
 });
+
+/// Gives each alias the scheme of its target, with the alias's own keys applied.
+fn complete_aliases(entries: &mut BTreeMap<String, PresetEntry>) {
+    let inherited: Vec<Option<Value>> = entries
+        .values()
+        .map(|entry| entries.get(entry.alias.as_ref()?)?.verify.clone())
+        .collect();
+
+    for (entry, scheme) in entries.values_mut().zip(inherited) {
+        let Some(mut scheme) = scheme else {
+            continue;
+        };
+        if let (Value::Object(table), Some(Value::Object(own))) = (&mut scheme, &entry.verify) {
+            override_keys(table, own);
+        }
+        entry.verify = Some(scheme);
+    }
+}
 
 /// The scheme of one provider.
 #[derive(Debug, Clone, Copy)]
@@ -95,7 +117,7 @@ pub fn preset(name: &str) -> Option<Preset> {
         duplicates_reference: entry.duplicates_reference.as_deref(),
         more_methods: &target.more_methods,
         signature_check: target.signature_check.as_ref(),
-        verifier: target.verify.as_ref()?,
+        verifier: entry.verify.as_ref()?,
         setup: if is_synonym {
             target.setup.as_ref()
         } else {
@@ -366,8 +388,7 @@ mod tests {
 
     #[test]
     fn every_entry_is_a_scheme_or_an_alias() {
-        for (name, entry) in ENTRIES.iter() {
-            assert!(entry.alias.is_some() != entry.verify.is_some(), "{name}");
+        for name in ENTRIES.keys() {
             assert!(preset(name).is_some(), "{name} is not a preset");
         }
 

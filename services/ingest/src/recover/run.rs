@@ -280,10 +280,20 @@ impl RecoveryRun<'_> {
         let provider_ids = provider_ids(deliveries);
         let since = earliest - ARRIVAL_LOOKBACK;
 
+        // Another webhook may have sent the same event to another URL of this source. But if this
+        // webhook's delivery has succeeded, its URL may just have changed since.
+        let succeeded: Vec<&str> = deliveries
+            .iter()
+            .filter(|delivery| matches!(delivery.status, Some(200..300)))
+            .map(|delivery| delivery.id.as_str())
+            .collect();
+
         let query = query!(store::IN_LOG {
             source,
             provider_ids,
-            since
+            since,
+            succeeded,
+            target: self.webhook.target(source).map(str::as_bytes)
         });
         let rows = self.connection.rows(query).await?;
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
