@@ -202,7 +202,7 @@ async fn held_duplicate_stays_one_although_its_window_ends_during_the_outage() {
     }
 
     let db = &outage.relay.db;
-    let sql = "select (received_at + interval '24 hours' - now())::text from events
+    let sql = "select (received_at + interval '72 hours' - now())::text from events
         where source = 'hub'";
     let rest_of_window: String = db.query_one(sql, &[]).await.get(0);
     db.age_events("hub", &rest_of_window).await;

@@ -428,6 +428,9 @@ fn describe_duplicates_by_id(method: &SchemeSummary, window: &str) -> String {
     let fields = [method.id.as_slice(), &method.id_event_type, &method.version].concat();
     text += &format!(" {window}, read from {}", fields.join(", "));
 
+    if method.compares_url {
+        text += "; only at the same URL";
+    }
     if method.duplicate_policy == DuplicatePolicy::Redelivery {
         text += "; a late one is delivered again";
     }

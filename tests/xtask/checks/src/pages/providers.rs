@@ -407,6 +407,12 @@ fn page(preset: &Preset, setup: &Setup) -> String {
             paragraph(&format!("{retries} {outage}")),
         ]);
     }
+    if preset.verifier["duplicates"] == "redelivery" {
+        blocks.push(paragraph(
+            "If you resend a request that hooks has already stored, hooks \
+             [delivers the event again](../concepts/duplicates.md#when-you-resend-a-webhook).",
+        ));
+    }
     let notes = preset.notes();
     if !notes.is_empty() {
         blocks.extend(["## Notes".to_owned(), list(notes)]);
