@@ -282,6 +282,7 @@ impl RecoveryRun<'_> {
 
         // Another webhook may have sent the same event to another URL of this source. But if this
         // webhook's delivery has succeeded, its URL may just have changed since.
+        let target = self.webhook.target(source).map(str::as_bytes);
         let succeeded: Vec<&str> = deliveries
             .iter()
             .filter(|delivery| matches!(delivery.status, Some(200..300)))
@@ -293,7 +294,7 @@ impl RecoveryRun<'_> {
             provider_ids,
             since,
             succeeded,
-            target: self.webhook.target(source).map(str::as_bytes)
+            target
         });
         let rows = self.connection.rows(query).await?;
         Ok(rows.iter().map(|row| row.get("provider_id")).collect())
