@@ -14,7 +14,6 @@ trusted_proxies: [10.0.0.0/8]
 # To read stored events from a standby, set HOOKS_SUBSCRIBE_READ_DATABASE_URL and HOOKS_INSPECTOR_READ_DATABASE_URL.
 
 skew_window: 5m
-dedupe_window: 24h
 retention: 30d
 
 sources:

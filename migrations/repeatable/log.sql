@@ -194,17 +194,67 @@ end
 $$;
 revoke execute on function hooks_relay.ensure_events_partition from public;
 
--- Returns the events of a batch that are in the log already; `ordinal` is their position in the
--- arrays. The caller has locked the heads of the sources, so the result is exact.
+-- Returns the path and the query's parameters of a `target`, except for the parameters that
+-- `names` lists, separated by `&`.
+create or replace function hooks_relay.target_without(target bytea, names text)
+    returns text[]
+    language sql immutable as $$
+    select array(
+        select part
+        from regexp_split_to_table(encode(target, 'escape'), '[?&]') part
+        where part <> '' and lower(split_part(part, '=', 1)) <> all(string_to_array(names, '&'))
+    )
+$$;
+
+-- Whether a request is a new event, although a stored event has its `dedupe_key` (ADR 67). The
+-- first three arguments describe the stored event, and the others the request. `EventVariant` in
+-- ingest describes the last four.
+--
+-- It isn't written in SQL, because it would then be inlined, and be set up for every batch.
+create or replace function hooks_relay.is_other_event(
+    stored_target bytea, stored_type text, stored_endpoint bigint,
+    target bytea, event_type text, signed_endpoint bigint,
+    compares_type bool, compares_url bool, credential_parameters text
+) returns bool
+    language plpgsql immutable as $$
+begin
+    if compares_type and event_type <> stored_type then
+        return true;
+    end if;
+
+    -- An erased event has no target. Its content must not come back through another URL.
+    if stored_target = '' or stored_target = target then
+        return false;
+    end if;
+
+    if not compares_url and (signed_endpoint <> stored_endpoint) is not true then
+        return false;
+    end if;
+
+    -- A retry has another credential if that was replaced meanwhile.
+    if credential_parameters is not null then
+        return hooks_relay.target_without(stored_target, credential_parameters)
+            <> hooks_relay.target_without(target, credential_parameters);
+    end if;
+    return true;
+end
+$$;
+
+-- Returns the stored events that have the `dedupe_key` of an event of a batch; `ordinal` is that
+-- event's position in the arrays. The caller has locked the heads of the sources, so the result is
+-- exact.
 --
 -- `window_seconds` says how far back to look for each event. With 0, only an event with the same
 -- `event_id` counts, because ingest may try to store the same event again within ten minutes.
 --
 -- Each call plans its statement with the actual time range, so it locks only the partitions within
 -- the widest window (ADR 4). `offset 0` keeps the other conditions out of the index search.
-create or replace function hooks_relay.find_duplicates(
+create or replace function hooks_relay.find_events_by_key(
     source_names text[], event_ids text[], dedupe_keys bytea[], window_seconds bigint[]
-) returns table (ordinal bigint, sequence bigint, received_at timestamptz, is_same_event bool)
+) returns table (
+    ordinal bigint, sequence bigint, received_at timestamptz, is_same_event bool, target bytea,
+    event_type text, signed_endpoint bigint
+)
     language plpgsql as $$
 declare
     window_start timestamptz;
@@ -232,14 +282,16 @@ begin
 
     return query execute
         'select incoming.ordinal, original.sequence, original.received_at,
-            original.event_id = incoming.event_id
+            original.event_id = incoming.event_id, original.target, original.event_type,
+            original.signed_endpoint
         from unnest($1, $2, $3, $4) with ordinality
             as incoming(source, event_id, dedupe_key, window_seconds, ordinal)
         join hooks_relay.source_heads head on head.source = incoming.source
         cross join lateral (
-            select sequence, received_at, event_id
+            select *
             from (
-                select source, dedupe_key, sequence, received_at, event_id
+                select source, dedupe_key, sequence, received_at, event_id, target, event_type,
+                    signed_endpoint
                 from hooks_relay.events
                 where substr(dedupe_key, 1, 7) = substr(incoming.dedupe_key, 1, 7)
                     and received_at >= $5
@@ -251,11 +303,22 @@ begin
                 and (event_id = incoming.event_id
                     or received_at > greatest(head.last_received_at, clock_timestamp())
                         - make_interval(secs => incoming.window_seconds))
-            order by event_id <> incoming.event_id, sequence
-            limit 1
+            offset 0
         ) original'
         using source_names, event_ids, dedupe_keys, window_seconds, lower, upper;
 end
+$$;
+
+-- As find_events_by_key(), for events that their key alone identifies, such as system events.
+-- Returns only the original of each.
+create or replace function hooks_relay.find_duplicates(
+    source_names text[], event_ids text[], dedupe_keys bytea[], window_seconds bigint[]
+) returns table (ordinal bigint, sequence bigint, received_at timestamptz, is_same_event bool)
+    language sql as $$
+    select distinct on (stored.ordinal)
+        stored.ordinal, stored.sequence, stored.received_at, stored.is_same_event
+    from hooks_relay.find_events_by_key(source_names, event_ids, dedupe_keys, window_seconds) stored
+    order by stored.ordinal, stored.is_same_event desc, stored.sequence
 $$;
 
 -- Returns the last sequence of a source that arrived before `cutoff`, within [low, high), or null.

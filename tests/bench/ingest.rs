@@ -54,6 +54,10 @@ impl fmt::Display for LoadProfile {
 
 pub async fn run(options: &Options) {
     let relays = Testbed::per_build(options).await;
+    for relay in relays.values() {
+        relay.store_past_days(options).await;
+    }
+
     let seconds = options.seconds;
     let mut report = ScenarioResults::new(options);
 

@@ -58,6 +58,11 @@ impl Scenario {
         matches!(self, Self::Backlog | Self::Ingest | Self::Sustained)
     }
 
+    /// Whether it can begin with events of earlier days.
+    fn takes_past_days(self) -> bool {
+        matches!(self, Self::Ingest | Self::Sustained)
+    }
+
     /// Whether a first round warms anything up. It does not if each has new services and a new
     /// database.
     pub fn needs_warm_up_round(self) -> bool {
@@ -103,6 +108,9 @@ pub struct Options {
     /// In sustained, how many subscriptions get every event
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = at_least_one)]
     pub subscriptions: usize,
+    /// In ingest and sustained, first store this many events for each of the last three days
+    #[arg(long, value_name = "N", value_parser = at_least_one)]
+    pub events_per_day: Option<usize>,
     /// Measure only the cases whose name ends with this text; can be repeated
     #[arg(long, value_name = "TEXT")]
     pub only: Vec<String>,
@@ -149,6 +157,9 @@ impl Options {
             scenario if options.beside.is_some() && !scenario.takes_servers() => "--beside",
             scenario if options.statements && !scenario.takes_statements() => "--statements",
             scenario if options.console && !scenario.takes_console() => "--console",
+            scenario if options.events_per_day.is_some() && !scenario.takes_past_days() => {
+                "--events-per-day"
+            }
             Scenario::Backlog
             | Scenario::Ordering
             | Scenario::EventState

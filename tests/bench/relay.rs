@@ -13,6 +13,7 @@ use hooks_testkit::relay::{ADMIN, KEYS};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
+use time::OffsetDateTime;
 use tokio::sync::OnceCell;
 use tokio_postgres::Client;
 
@@ -144,6 +145,26 @@ impl Testbed {
             ..NewEvent::of(source)
         };
         self.database.append_copies(&event, events as i64).await;
+    }
+
+    /// Fills the last 72 hours with the events that `--events-per-day` asks for. Their bodies are
+    /// tiny, because looking for a duplicate reads only their index.
+    pub async fn store_past_days(&self, options: &crate::options::Options) {
+        let Some(per_day) = options.events_per_day else {
+            return;
+        };
+
+        let now = OffsetDateTime::now_utc();
+        for hours_ago in (1..=72).rev() {
+            let event = NewEvent {
+                received_at: Some(now - Duration::from_hours(hours_ago)),
+                ..NewEvent::of("s0")
+            };
+            let copies = per_day.div_ceil(24) as i64;
+            self.database.append_copies(&event, copies).await;
+        }
+        self.database.execute("vacuum analyze events", &[]).await;
+        self.database.execute("checkpoint", &[]).await;
     }
 
     /// Stores events whose field `customer` has 1,000 values in turn. Their other fields are equal.

@@ -27,6 +27,7 @@ pub async fn run(options: &Options) {
     let measure = async |build: &String| {
         let cluster = Cluster::start(cluster_options()).await;
         let relay = Testbed::on(&cluster, build).await;
+        relay.store_past_days(options).await;
         let inspector = [relay.start("hooks-inspector").await];
 
         let measurement = store_and_deliver(&relay, &inspector, options);

@@ -55,8 +55,8 @@ pub use setup::mistaken_secrets;
 pub use signer::{Signer, allows_several_signatures, can_sign, sends_secret};
 pub use summary::{EventSummary, SummaryFields};
 pub use verdict::{
-    ChallengeResponse, Dedupe, DuplicatePolicy, Reason, Rejection, SchemeSummary, Verdict,
-    VerifiedEvent,
+    ChallengeResponse, Dedupe, DuplicatePolicy, Endpoint, Reason, Rejection, SchemeSummary,
+    Verdict, VerifiedEvent,
 };
 pub use verifier::{CompiledVerifier, Verifier, default_methods, public_address, stale_after};
 

@@ -41,6 +41,11 @@ pub struct VerifiedEvent {
     /// What identifies the event. `None` if the scheme cannot tell a retry from another event with
     /// the same body.
     pub dedupe: Option<Dedupe>,
+    /// Whether a request with the same `dedupe` is another event if it has another `event_type`.
+    /// True if the type is signed, except with a one-time token.
+    pub compares_type: bool,
+    /// Whether a request with the same `dedupe` is another event if it was sent to another URL.
+    pub endpoint: Endpoint,
     /// The minimum time for which a request with the same `dedupe` must count as a duplicate, even
     /// if the source's `dedupe_window` is shorter. It lasts at least as long as the signature is
     /// valid. `None` unless somebody who can read events could otherwise reuse the signature.
@@ -52,6 +57,20 @@ pub struct VerifiedEvent {
     /// The [`super::Renewable::id`] of the scheme that the request has passed, if its signature can
     /// be renewed.
     pub scheme: Option<i64>,
+}
+
+/// How to tell which of the provider's webhooks has sent a request. Two webhooks can send the same
+/// event, and each has its own receivers (shared/docs/adr/0067-what-makes-another-event.md).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Endpoint {
+    /// Another URL is another webhook, because a provider retries to the same one.
+    Url,
+    /// Another URL is another webhook only if this value differs too. It is a hash of the signed
+    /// URL, or of the secret, neither of which can be changed in a captured request.
+    Signed(i64),
+    /// The URL proves nothing, because a captured request could be sent to any.
+    #[default]
+    Unknown,
 }
 
 /// How to treat another request with the same id from this provider.
@@ -344,6 +363,8 @@ pub struct SchemeSummary {
     pub version: Vec<String>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
+    /// Whether a request to another URL is always another event. See [`Endpoint::Url`].
+    pub compares_url: bool,
     /// Whether equal bodies are duplicates if there is no id.
     pub unique_bodies: bool,
     /// Whether the id is a one-time token, as Mailgun's is. A second request with the same token

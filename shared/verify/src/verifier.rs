@@ -10,12 +10,14 @@ use crate::config::scheme_tree::{self, SchemeTree, Table};
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
 use crate::keys::store::KeyRequest;
+use crate::mask::credentials;
 use crate::presets::preset;
+use crate::request::selector::Selector;
 use crate::request::{Request, RequestView};
 use crate::schemes::renewable::{NotRenewable, Renewable};
 use crate::schemes::{self, Scheme, time_rule};
 use crate::setup::mistaken_secrets;
-use crate::verdict::{Reason, Rejection, SchemeSummary, Verdict, VerifiedEvent};
+use crate::verdict::{Endpoint, Reason, Rejection, SchemeSummary, Verdict, VerifiedEvent};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,6 +32,7 @@ pub struct Verifier {
     body_size_limit: Option<u64>,
     preset: Option<&'static str>,
     needs_secret: bool,
+    credential_parameters: Vec<String>,
 }
 
 /// A verifier, and warnings about the settings that it was compiled from.
@@ -82,6 +85,7 @@ impl Verifier {
             body_size_limit,
             preset,
             needs_secret,
+            credential_parameters: credential_parameters(&settings.verifier),
         };
         Ok(CompiledVerifier { verifier, warnings })
     }
@@ -91,6 +95,11 @@ impl Verifier {
     /// handshake.
     pub fn needs_secret(&self) -> bool {
         self.needs_secret
+    }
+
+    /// The names of the query parameters that hold the source's credential, in lower case.
+    pub fn credential_parameters(&self) -> &[String] {
+        &self.credential_parameters
     }
 
     /// Whether the provider sends the secret in a handshake.
@@ -218,6 +227,16 @@ impl Verifier {
     }
 }
 
+fn credential_parameters(verifier: &Value) -> Vec<String> {
+    let locations = credentials::selectors(verifier).into_iter();
+    locations
+        .filter_map(|location| match location {
+            Selector::Query(name) => Some(name.to_ascii_lowercase()),
+            _ => None,
+        })
+        .collect()
+}
+
 /// The fields of the first table that has this key.
 fn table_with<'a>(
     key: &str,
@@ -301,12 +320,14 @@ impl SchemeTree<Scheme> {
         let body = any_covers(|alternative| alternative.body_protected);
         let time = any_covers(|alternative| alternative.time_protected);
         let age = any_covers(|alternative| alternative.age_protected);
+        let prevents_replays = any_covers(|alternative| !alternative.compares_url);
 
         let mut alternatives: Vec<SchemeSummary> = parts.into_iter().flatten().collect();
         for alternative in &mut alternatives {
             alternative.body_protected |= body;
             alternative.time_protected |= time;
             alternative.age_protected |= age;
+            alternative.compares_url &= !prevents_replays;
         }
         alternatives
     }
@@ -408,7 +429,22 @@ fn merge(earlier: VerifiedEvent, later: VerifiedEvent) -> VerifiedEvent {
         earlier.min_dedupe_window.is_none() && later.min_dedupe_window.is_some();
     let keeps_earlier_id = earlier.dedupe.is_some() && !only_later_prevents_replays;
 
+    // The type counts only if it comes from the same part as the id. The URL alone counts only if
+    // neither part prevents replays.
+    let (with_id, other, has_own_type) = if keeps_earlier_id {
+        (&earlier, &later, true)
+    } else {
+        (&later, &earlier, earlier.event_type.is_none())
+    };
+    let compares_type = with_id.compares_type && has_own_type;
+    let endpoint = match with_id.endpoint {
+        Endpoint::Url => other.endpoint,
+        endpoint => endpoint,
+    };
+
     VerifiedEvent {
+        compares_type,
+        endpoint,
         is_interaction: earlier.is_interaction || later.is_interaction,
         timestamp: earlier.timestamp.or(later.timestamp),
         scheme: earlier.scheme.or(later.scheme),

@@ -100,10 +100,12 @@ async fn check_lists_what_each_source_protects_and_what_not() {
         ("till", &["address https://pub.example/in/till"]),
         (
             "store",
-            &["duplicates the same id, event type and body within 1 day, \
+            &[
+                "duplicates the same id, event type and body within 3 days, \
                  read from header:shopify-webhook-id, \
                header:X-Shopify-Event-Id, header:X-Shopify-Webhook-Id, header:shopify-topic, \
-               header:X-Shopify-Topic"],
+               header:X-Shopify-Topic; only at the same URL",
+            ],
         ),
         (
             "shop",
@@ -111,7 +113,7 @@ async fn check_lists_what_each_source_protects_and_what_not() {
                 "preset stripe",
                 "checked HMAC-SHA256 in header Stripe-Signature, at most 5 minutes old",
                 "not protected nothing",
-                "duplicates the same id and version within 1 day, read from json:/id, json:/api_version",
+                "duplicates the same id and version within 3 days, read from json:/id, json:/api_version",
                 "handshakes none",
                 "masked nothing",
                 "response 200, empty",
@@ -150,7 +152,7 @@ async fn check_lists_what_each_source_protects_and_what_not() {
             "own",
             &[
                 "preset none, a scheme of its own",
-                "duplicates no id: the same signed content, its timestamp included, within 1 day",
+                "duplicates no id: the same signed content, its timestamp included, within 3 days",
                 "response 202, empty",
                 "rejected with 403",
             ],

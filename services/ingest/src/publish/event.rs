@@ -1,10 +1,11 @@
 //! Turns a published event into one that a writer can store.
 
 use crate::sources::ReadySource;
-use crate::store::event::{DedupeIdentity, DedupeRule, NewEvent};
+use crate::store::event::{DedupeIdentity, DedupeRule, EventVariant, NewEvent};
 use actix_web::http::header::{HeaderName, HeaderValue};
 use bytes::Bytes;
 use hooks_core::FieldError;
+use hooks_core::config::DedupeWindow;
 use hooks_core::event::encode_headers;
 use hooks_ingest_api::cookies;
 use hooks_verify::{Dedupe, DuplicatePolicy, Header};
@@ -54,7 +55,7 @@ impl PublishedEvent {
         let mut body_sha256 = Sha256::digest(&self.body).into();
         let rule = self.key.as_ref().map(|key| DedupeRule {
             dedupe: Cow::Owned(Dedupe::Ids(vec![key.clone(), self.event_type.clone()])),
-            window: source.idempotency_key_window(),
+            window: DedupeWindow::For(source.definition.idempotency_key_window),
         });
         let identity = DedupeIdentity::new(
             rule,
@@ -71,6 +72,7 @@ impl PublishedEvent {
         Ok(NewEvent {
             source: source.name.clone(),
             dedupe_key: identity.dedupe_key,
+            variant: EventVariant::default(),
             window_seconds: identity.window_seconds,
             event_id: self.event_id,
             provider_id: self.key,

@@ -97,6 +97,9 @@ pub struct WebhookSettings {
     /// default.
     #[serde(skip)]
     pub api_version: Option<String>,
+    /// The URL of GitHub's webhook. It may contain a credential, so it is not stored.
+    #[serde(skip)]
+    pub url: Option<String>,
 }
 
 impl WebhookSettings {
@@ -107,7 +110,19 @@ impl WebhookSettings {
             is_enabled,
             event_types: if sends_all { None } else { Some(types) },
             api_version: None,
+            url: None,
         }
+    }
+
+    /// The path and query with which the webhook's requests reach this source. None if the URL is
+    /// unknown, or has another path, which a proxy rewrites.
+    pub fn target(&self, source: &str) -> Option<&str> {
+        let url = self.url.as_deref()?.split('#').next()?;
+        let route = format!("/ingest/{source}");
+        let target = &url[url.find(&route)?..];
+
+        let after_route = target[route.len()..].chars().next();
+        matches!(after_route, None | Some('/' | '?')).then_some(target)
     }
 
     /// Whether the API has returned this event in another version than the webhook would get.

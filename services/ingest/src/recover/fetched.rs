@@ -7,7 +7,7 @@ use crate::sources::ReadySource;
 use crate::webhook::verify::{check, rejection_error};
 use crate::writer::{EventOrigin, StoreOutcome};
 use actix_web::web::Bytes;
-use hooks_verify::{Header, Message, Signer, Verdict};
+use hooks_verify::{Endpoint, Header, Message, Signer, Verdict};
 use std::time::Instant;
 use time::OffsetDateTime;
 
@@ -49,6 +49,9 @@ impl Ingest {
         // Ingest has signed this event itself, so the event must not count as evidence that the
         // provider has the right secret.
         event.is_sample = true;
+        // The API doesn't say which webhook the event was meant for, so a retry to any URL is its
+        // duplicate.
+        event.variant.endpoint = Endpoint::Unknown;
 
         let storing =
             self.writers

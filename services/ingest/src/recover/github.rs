@@ -41,6 +41,13 @@ struct Hook {
     /// Whether the webhook is enabled. An app has no such field.
     active: Option<bool>,
     events: Vec<String>,
+    /// An app has no such field either.
+    config: Option<HookConfig>,
+}
+
+#[derive(Debug, Deserialize)]
+struct HookConfig {
+    url: Option<String>,
 }
 
 /// Fetches the settings of the webhook whose API path is `hook`. With `is_app`, fetches the
@@ -54,12 +61,19 @@ pub async fn fetch_settings(
 ) -> Option<WebhookSettings> {
     let path = if is_app { "app" } else { hook };
     let response = api.call(Method::GET, path, &[]).await.ok()?;
-    let Hook { active, mut events } = serde_json::from_slice(&response.body).ok()?;
+    let Hook {
+        active,
+        mut events,
+        config,
+    } = serde_json::from_slice(&response.body).ok()?;
 
     let unlisted_for_app = if is_app { UNLISTED_APP_TYPES } else { &[] };
     let unlisted = UNLISTED_TYPES.iter().chain(unlisted_for_app);
     events.extend(unlisted.map(|name| (*name).to_owned()));
-    Some(WebhookSettings::new(active, events))
+    Some(WebhookSettings {
+        url: config.and_then(|config| config.url),
+        ..WebhookSettings::new(active, events)
+    })
 }
 
 /// One attempt to deliver an event, as GitHub lists it. All attempts for an event share its `guid`.

@@ -7,8 +7,8 @@
 --   restore, until the heads are raised, it writes nothing and returns no rows.
 --
 -- Each array has one element per event. $window_seconds says for how long an event with the same
--- deduplication key is a duplicate. With 0, only the same event_id matches, when a writer repeats a
--- batch.
+-- deduplication key can be a duplicate. With 0, only the same event_id matches, when a writer
+-- repeats a batch.
 --
 -- Uses a generic plan, so that planning neither looks at the values nor copies the bodies.
 with input as materialized (
@@ -19,12 +19,13 @@ with input as materialized (
         $provider_ids::text[], $event_types::text[], $provider_timestamps::timestamptz[],
         $methods::text[], $targets::bytea[], $headers::bytea[], $exact::bool[],
         $remote_addrs::inet[], $bodies::bytea[], $body_hashes::bytea[], $verified_schemes::bigint[],
-        $is_sample::bool[]
+        $is_sample::bool[], $signed_endpoints::bigint[]
     ) with ordinality as event (
         source, event_id, dedupe_key, window_seconds,
         provider_id, event_type, provider_timestamp,
         method, target, headers, exact,
-        remote_addr, body, body_sha256, verified_scheme, is_sample, ordinal
+        remote_addr, body, body_sha256, verified_scheme,
+        is_sample, signed_endpoint, ordinal
     )
     where not (select hooks_relay.must_raise_heads())
 ),
@@ -36,17 +37,45 @@ head as materialized (
 ),
 duplicates as materialized (
     -- The events that are already in the log.
-    select ordinal, sequence, received_at, is_same_event
-    from hooks_relay.find_duplicates(
-        $sources::text[], $event_ids::text[], $dedupe_keys::bytea[], $window_seconds::bigint[])
+    select distinct on (ordinal) ordinal, original.sequence, original.is_same_event
+    from hooks_relay.find_events_by_key(
+        $sources::text[], $event_ids::text[], $dedupe_keys::bytea[], $window_seconds::bigint[]
+    ) original
+    where original.is_same_event
+        or not hooks_relay.is_other_event(
+            original.target, original.event_type, original.signed_endpoint,
+            $targets[ordinal], $event_types[ordinal], $signed_endpoints[ordinal],
+            ($compares_type::bool[])[ordinal], ($compares_url::bool[])[ordinal],
+            ($credential_parameters::text[])[ordinal])
+    order by ordinal, original.is_same_event desc, original.sequence
+),
+copies as materialized (
+    -- The events that repeat an earlier one of this batch, with the first such `original`.
+    select input.ordinal, earlier.original
+    from input
+    cross join lateral (
+        select original
+        from unnest(array_positions($dedupe_keys, input.dedupe_key)) original
+        where original < input.ordinal
+            and $sources[original] = input.source
+            and original <> all(array(select ordinal from duplicates))
+            and not hooks_relay.is_other_event(
+                $targets[original], $event_types[original], $signed_endpoints[original],
+                input.target, input.event_type, input.signed_endpoint,
+                $compares_type[input.ordinal], $compares_url[input.ordinal],
+                $credential_parameters[input.ordinal])
+        limit 1
+    ) earlier
 ),
 unstored_events as (
-    -- The other events. Of several with the same deduplication key, only the first is new.
-    select input.*, head.last_sequence, head.at,
-        input.ordinal = first_value(input.ordinal)
-            over (partition by input.source, input.dedupe_key order by input.ordinal) as is_new
+    -- The events that are not in the log. A copy is new too if its original is itself only a copy,
+    -- because it differs from the event that is stored in that original's place.
+    select input.*, head.last_sequence, head.at, copies.original,
+        copies.original is null or copies.original = any(array(select ordinal from copies))
+            as is_new
     from input
     join head using (source)
+    left join copies using (ordinal)
     where not exists (select from duplicates where duplicates.ordinal = input.ordinal)
 ),
 numbered_events as materialized (
@@ -61,10 +90,10 @@ inserted_events as (
     insert into hooks_relay.events (
         source, sequence, received_at, event_id, dedupe_key, provider_id, event_type,
         provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256,
-        verified_scheme)
+        verified_scheme, signed_endpoint)
     select source, sequence, at, event_id, dedupe_key, provider_id, event_type,
         provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256,
-        verified_scheme
+        verified_scheme, signed_endpoint
     from numbered_events
     where is_new
 ),
@@ -124,7 +153,9 @@ from duplicates
 where exists (select from input)
 union all
 select ordinal,
-    -- A duplicate within the batch gets the number of the first event with its key.
-    first_value(sequence) over (partition by source, dedupe_key order by ordinal),
+    case
+        when is_new then sequence
+        else (select first.sequence from numbered_events first where first.ordinal = event.original)
+    end,
     is_new
-from numbered_events
+from numbered_events event

@@ -11,8 +11,8 @@
 --
 -- The parameters are arrays with one element per event, as in append.sql. They are read by
 -- subscript `n`, the event's ordinal in the batch, because `unnest` would copy each value. The
--- batch must not contain two duplicates of each other. Nor may it contain a sample, such as a test
--- event from `hooksctl send`, because handling samples would slow down every batch.
+-- batch must not contain a source's deduplication key twice. Nor may it contain a sample, such as a
+-- test event from `hooksctl send`, because handling samples would slow down every batch.
 --
 -- Each result row lists the ordinals of events, which have consecutive sequence numbers that follow
 -- `before`. There is one row for the new events of each source, and one for each event that was
@@ -29,12 +29,18 @@ duplicates as materialized (
     select distinct on (n) n::int as ordinal, original.source, original.sequence,
         original.event_id = ($event_ids::text[])[n] as is_same_event
     from unnest($dedupe_keys::bytea[]) with ordinality as input (dedupe_key, n)
-    cross join lateral ({candidates}) original
+    -- `offset 0` keeps the other conditions out of the index search.
+    cross join lateral ({candidates} offset 0) original
     where original.source = ($sources::text[])[n]
         and original.dedupe_key = input.dedupe_key
         and (original.event_id = $event_ids[n]
             or original.received_at
-                > statement_timestamp() - make_interval(secs => ($window_seconds::bigint[])[n]))
+                    > statement_timestamp() - make_interval(secs => ($window_seconds::bigint[])[n])
+                and not hooks_relay.is_other_event(
+                    original.target, original.event_type, original.signed_endpoint,
+                    ($targets::bytea[])[n], ($event_types::text[])[n],
+                    ($signed_endpoints::bigint[])[n], ($compares_type::bool[])[n],
+                    ($compares_url::bool[])[n], ($credential_parameters::text[])[n]))
     order by n, is_same_event desc, original.sequence
 ),
 heads as materialized (
@@ -78,12 +84,14 @@ inserted_events as (
         provider_id, event_type,
         provider_timestamp, method, target,
         headers, exact, remote_addr,
-        body, body_sha256, verified_scheme)
+        body, body_sha256, verified_scheme,
+        signed_endpoint)
     select source, before + number, statement_timestamp(), $event_ids[n], $dedupe_keys[n],
         ($provider_ids::text[])[n], ($event_types::text[])[n],
         ($provider_timestamps::timestamptz[])[n], ($methods::text[])[n], ($targets::bytea[])[n],
         ($headers::bytea[])[n], ($exact::bool[])[n], ($remote_addrs::inet[])[n],
-        ($bodies::bytea[])[n], ($body_hashes::bytea[])[n], ($verified_schemes::bigint[])[n]
+        ($bodies::bytea[])[n], ($body_hashes::bytea[])[n], ($verified_schemes::bigint[])[n],
+        $signed_endpoints[n]
     from moved_heads, unnest(ordinals) with ordinality as new_event (n, number)
 )
 select heads.ordinals, moved_heads.before, true as is_new

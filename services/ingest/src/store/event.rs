@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use hooks_core::config::{DedupeWindow, SYSTEM_SOURCE};
 use hooks_core::event::ids;
-use hooks_verify::{Dedupe, DuplicatePolicy};
+use hooks_verify::{Dedupe, DuplicatePolicy, Endpoint};
 use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -23,8 +23,9 @@ pub struct NewEvent {
     pub source: Arc<str>,
     pub event_id: String,
     pub dedupe_key: [u8; 32],
-    /// For how many seconds an event with the same `dedupe_key` is a duplicate; 0 if deduplication
-    /// is off.
+    pub variant: EventVariant,
+    /// For how many seconds an event with the same `dedupe_key` can be a duplicate; 0 if
+    /// deduplication is off.
     pub window_seconds: i64,
     pub provider_id: Option<String>,
     pub event_type: Option<String>,
@@ -55,8 +56,31 @@ impl NewEvent {
         request_bytes + id_bytes + type_bytes + OVERHEAD_BYTES
     }
 
+    /// A hash of everything that identifies the event. Two events of a source with the same hash
+    /// are duplicates. The log recognises a few more, such as a retry with a new credential.
+    pub fn identity(&self) -> [u8; 32] {
+        if self.window_seconds == 0 {
+            return self.dedupe_key;
+        }
+
+        let event_type = match &self.event_type {
+            Some(event_type) if self.variant.compares_type => event_type,
+            _ => "",
+        };
+        let mut hash = Sha256::new_with_prefix(self.dedupe_key);
+        hash.update(event_type.len().to_be_bytes());
+        hash.update(event_type);
+
+        match self.variant.endpoint {
+            Endpoint::Url => hash.update(&self.target),
+            Endpoint::Signed(id) => hash.update(id.to_be_bytes()),
+            Endpoint::Unknown => {}
+        }
+        hash.finalize().into()
+    }
+
     /// A hash of the whole request and its sender's address, which lets the queue merge identical
-    /// held webhooks. None if deduplication is on, because `dedupe_key` then serves that purpose.
+    /// held webhooks. None if deduplication is on, because `identity` then serves that purpose.
     pub fn fingerprint(&self) -> Option<[u8; 32]> {
         if self.window_seconds > 0 {
             return None;
@@ -89,6 +113,7 @@ impl NewEvent {
             source: SYSTEM_SOURCE.into(),
             dedupe_key: Sha256::digest(&event_id).into(),
             event_id,
+            variant: EventVariant::default(),
             window_seconds: 0,
             provider_id: None,
             event_type: None,
@@ -104,6 +129,19 @@ impl NewEvent {
             body: body.into(),
         }
     }
+}
+
+/// What makes an event new although a stored one has its `dedupe_key`. By default, nothing does.
+/// `is_other_event()` in the database applies this.
+#[derive(Debug, Default)]
+pub struct EventVariant {
+    /// Whether another type makes it new.
+    pub compares_type: bool,
+    /// Whether another URL makes it new.
+    pub endpoint: Endpoint,
+    /// The names of the query parameters that don't count as part of the URL, because they hold the
+    /// source's credential. They are in lower case, and separated by `&`.
+    pub credential_parameters: Option<String>,
 }
 
 /// What makes a later event a duplicate of this one, and for how long.

@@ -180,11 +180,9 @@ pub fn append_once(days: &[Day]) -> String {
 fn search_partition(day: &Day) -> String {
     let partition = day.partition();
     format!(
-        "select * from (
-             select source, sequence, dedupe_key, event_id, received_at
-             from hooks_relay.{partition}
-             where substr(dedupe_key, 1, 7) = substr(input.dedupe_key, 1, 7)
-             offset 0
-         ) as {partition}"
+        "select source, sequence, dedupe_key, event_id, received_at, target, event_type,
+             signed_endpoint
+         from hooks_relay.{partition}
+         where substr(dedupe_key, 1, 7) = substr(input.dedupe_key, 1, 7)"
     )
 }

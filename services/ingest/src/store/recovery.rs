@@ -51,13 +51,17 @@ hooks_core::statements! {
     pub SAVE_REPORT = "update hooks_relay.recoveries set report = $report where source = $source";
 
     /// Which of the provider's ids are in the event log. `$since` limits the search, so it must be
-    /// earlier than any of these events can have arrived.
+    /// earlier than any of these events can have arrived. With a `$target`, an event counts only if
+    /// it was sent there, was erased, or is among those that have `$succeeded`.
     pub IN_LOG =
         "select distinct provider_id
          from hooks_relay.events
          where source = $source
              and provider_id = any($provider_ids::text[])
-             and received_at >= $since";
+             and received_at >= $since
+             and ($target::bytea is null
+                 or target in ($target, '')
+                 or provider_id = any($succeeded::text[]))";
 
     /// Which of the deliveries were already requested three times.
     pub ABANDONED =

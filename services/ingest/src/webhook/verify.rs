@@ -5,7 +5,7 @@ use crate::http::head::capture;
 use crate::intake::request::IncomingRequest;
 use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
-use crate::store::event::{DedupeIdentity, DedupeRule, NewEvent};
+use crate::store::event::{DedupeIdentity, DedupeRule, EventVariant, NewEvent};
 use hooks_core::config::DedupeWindow;
 use hooks_core::event::{SAMPLE_HEADER, encode_headers, header, ids};
 use hooks_core::server::budget::Reservation;
@@ -133,7 +133,7 @@ pub fn dedupe_rule<'a>(
     let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
     Some(DedupeRule {
         dedupe: Cow::Owned(Dedupe::Key(key.to_vec())),
-        window: source.idempotency_key_window(),
+        window: DedupeWindow::For(source.definition.idempotency_key_window),
     })
 }
 
@@ -239,10 +239,18 @@ impl Ingest {
         let identity =
             DedupeIdentity::new(rule, verified.duplicate_policy, &body_sha256, &event_id);
 
+        let names = source.verifier.credential_parameters();
+        let variant = EventVariant {
+            compares_type: verified.compares_type,
+            endpoint: verified.endpoint,
+            credential_parameters: (!names.is_empty()).then(|| names.join("&")),
+        };
+
         NewEvent {
             source: source.name.clone(),
             event_id,
             dedupe_key: identity.dedupe_key,
+            variant,
             window_seconds: identity.window_seconds,
             provider_id: verified.provider_id,
             event_type: verified.event_type,

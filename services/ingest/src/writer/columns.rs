@@ -1,10 +1,11 @@
 //! A batch of events as the array parameters of `append.sql` and `append_once.sql`.
 
 use super::StoreJob;
-use crate::store::event::NewEvent;
+use crate::store::event::{EventVariant, NewEvent};
 use crate::store::{APPEND, APPEND_ONCE};
 use hooks_core::db::named::Parameter;
 use hooks_core::params;
+use hooks_verify::Endpoint;
 use std::net::IpAddr;
 use time::OffsetDateTime;
 
@@ -19,6 +20,10 @@ macro_rules! bind {
             sources: $columns.sources,
             event_ids: $columns.event_ids,
             dedupe_keys: $columns.dedupe_keys,
+            compares_type: $columns.compares_type,
+            compares_url: $columns.compares_url,
+            signed_endpoints: $columns.signed_endpoints,
+            credential_parameters: $columns.credential_parameters,
             window_seconds: $columns.window_seconds,
             provider_ids: $columns.provider_ids,
             event_types: $columns.event_types,
@@ -44,6 +49,10 @@ pub struct BatchColumns<'a> {
     pub sources: Vec<&'a str>,
     event_ids: Vec<&'a str>,
     dedupe_keys: Vec<&'a [u8]>,
+    compares_type: Vec<bool>,
+    compares_url: Vec<bool>,
+    signed_endpoints: Vec<Option<i64>>,
+    credential_parameters: Vec<Option<&'a str>>,
     window_seconds: Vec<i64>,
     provider_ids: Vec<Option<&'a str>>,
     event_types: Vec<Option<&'a str>>,
@@ -75,6 +84,7 @@ impl<'a> BatchColumns<'a> {
         self.sources.push(&event.source);
         self.event_ids.push(&event.event_id);
         self.dedupe_keys.push(&event.dedupe_key);
+        self.push_variant(&event.variant);
         self.window_seconds.push(window_seconds);
         self.provider_ids.push(event.provider_id.as_deref());
         self.event_types.push(event.event_type.as_deref());
@@ -90,11 +100,22 @@ impl<'a> BatchColumns<'a> {
         self.is_sample.push(event.is_sample);
     }
 
-    pub fn append_parameters(&self) -> [Parameter<'_>; 16] {
+    fn push_variant(&mut self, variant: &'a EventVariant) {
+        self.compares_type.push(variant.compares_type);
+        self.compares_url.push(variant.endpoint == Endpoint::Url);
+        self.signed_endpoints.push(match variant.endpoint {
+            Endpoint::Signed(id) => Some(id),
+            Endpoint::Url | Endpoint::Unknown => None,
+        });
+        self.credential_parameters
+            .push(variant.credential_parameters.as_deref());
+    }
+
+    pub fn append_parameters(&self) -> [Parameter<'_>; 20] {
         bind!(APPEND, self, is_sample)
     }
 
-    pub fn append_once_parameters(&self) -> [Parameter<'_>; 15] {
+    pub fn append_once_parameters(&self) -> [Parameter<'_>; 19] {
         bind!(APPEND_ONCE, self)
     }
 }

@@ -59,7 +59,7 @@ impl SingleStatementStore {
         }
 
         let has_sample = jobs.iter().any(|job| job.event.is_sample);
-        if has_sample || has_duplicates(jobs) {
+        if has_sample || repeats_a_key(jobs) {
             return Ok(None);
         }
 
@@ -145,7 +145,7 @@ fn was_overtaken(row: &Row) -> bool {
     row.get::<_, Option<i64>>("before").is_none()
 }
 
-fn has_duplicates(jobs: &[StoreJob]) -> bool {
+fn repeats_a_key(jobs: &[StoreJob]) -> bool {
     let mut keys = HashSet::with_capacity(jobs.len());
     for StoreJob { event, .. } in jobs {
         let is_new = keys.insert((&event.source, &event.dedupe_key));

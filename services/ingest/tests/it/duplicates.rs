@@ -55,9 +55,12 @@ async fn without_id_and_time_only_the_same_key_and_body_are_a_duplicate() {
         assert_eq!(numbers, [1, 2, 3, 4, 5, 6, 7, 8, 6], "{source}");
     }
 
-    for (hours, expected) in [("23 hours", 6), ("2 hours", 9)] {
-        relay.db.age_events("off", hours).await;
-        assert_eq!(send(&relay, "off", key_a, "open").await, expected);
+    // A sender may use a key again on the next day.
+    for source in ["key", "off"] {
+        for (hours, expected) in [("23 hours", 6), ("2 hours", 9)] {
+            relay.db.age_events(source, hours).await;
+            assert_eq!(send(&relay, source, key_a, "open").await, expected);
+        }
     }
 }
 
@@ -173,8 +176,7 @@ async fn signed_time_distinguishes_events_without_an_id() {
     }
 }
 
-/// A source uses its own window. Otherwise it is five minutes if only the body identifies an event,
-/// else the window of the top level, else a day.
+/// A source uses its own window, or else the window of the top level.
 #[tokio::test]
 async fn dedupe_window_ends_at_its_configured_time() {
     assert_windows(WritePath::SingleStatement).await;
@@ -237,20 +239,23 @@ async fn assert_windows(path: WritePath) {
 }
 
 #[tokio::test]
-async fn default_dedupe_window_is_one_day() {
+async fn default_dedupe_window_is_72_hours() {
     let relay = start_ingest().await;
-    relay.post_signed("hub", &hub("d", b"x"), b"x").await;
+    create_past_days(&relay).await;
+    let body = br#"{"id":"evt_1"}"#;
 
-    relay
-        .db
-        .age_events("hub", "23 hours 59 minutes 30 seconds")
-        .await;
-    let response = relay.post_signed("hub", &hub("d", b"x"), b"x").await;
-    assert_eq!(response.sequence(), 1);
+    for (older, expected) in [
+        ("0", 1),
+        ("71 hours 59 minutes 30 seconds", 1),
+        ("35 seconds", 2),
+    ] {
+        relay.db.age_events("pay", older).await;
 
-    relay.db.age_events("hub", "35 seconds").await;
-    let response = relay.post_signed("hub", &hub("d", b"x"), b"x").await;
-    assert_eq!(response.sequence(), 2);
+        let headers = sign::stripe(SECRET, now(), body);
+        let response = relay.post_signed("pay", &headers, body).await;
+
+        assert_eq!(response.sequence(), expected, "{older} later");
+    }
 }
 
 #[tokio::test]

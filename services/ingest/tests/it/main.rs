@@ -16,6 +16,7 @@ mod holding;
 mod key_sets;
 mod limits;
 mod managed;
+mod other_events;
 mod outages;
 mod panics;
 mod poison;

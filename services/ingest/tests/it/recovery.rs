@@ -5,7 +5,7 @@ use crate::support::provider::stripe::{KEY, Stripe};
 use crate::support::recovery::{
     assert_recovers, minutes_ago, recover_from, start, start_with, wait_for_events,
 };
-use crate::support::{create_past_days, event_count, wait_for_metric};
+use crate::support::{create_past_days, event_count, hub, wait_for_metric};
 use hooks_testkit::relay::Program;
 use time::{Duration, OffsetDateTime};
 
@@ -35,6 +35,23 @@ async fn command_counts_and_requests_only_what_is_missing() {
         "6 sent, 6 in the log, 0 requested again",
     )
     .await;
+}
+
+#[tokio::test]
+async fn delivery_is_missing_although_another_webhook_has_sent_its_event() {
+    let provider = GitHub::start().await;
+    let relay = start(&provider, "").await;
+    for (guid, status) in [("failed", 502), ("sent-to-an-earlier-url", 200)] {
+        relay
+            .post_signed("hub/other", &hub(guid, b"{}"), b"{}")
+            .await;
+        provider.list(guid, minutes_ago(1), status);
+    }
+
+    let requested = "2 sent, 1 in the log, 1 requested again";
+    assert_recovers(&relay, &["--since", "1h"], requested).await;
+
+    wait_for_events(&relay, 3).await;
 }
 
 #[tokio::test]

@@ -107,6 +107,22 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Whether nobody can change the value at this location without invalidating the signature.
+    fn signs(&self, _location: &Selector) -> bool {
+        false
+    }
+
+    /// Whether the signature covers an id that the table's `id` doesn't name.
+    fn signs_own_id(&self) -> bool {
+        false
+    }
+
+    /// The value of [`crate::Endpoint::Signed`], if the signature of this genuine request proves
+    /// which of the provider's webhooks has sent it.
+    fn signed_endpoint(&self, _view: &RequestView<'_>) -> Option<i64> {
+        None
+    }
+
     /// Whether the signature can cover the id, but not the body.
     fn signs_id_without_body(&self) -> bool {
         false
@@ -128,7 +144,7 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     }
 
     /// The type of a genuine event, if the provider puts it where no selector can read it, such as
-    /// inside Braintree's base64 payload.
+    /// inside Braintree's base64 payload. The signature must cover it.
     fn event_type(&self, _view: &RequestView<'_>) -> Option<String> {
         None
     }

@@ -86,8 +86,15 @@ impl EventTypeLocation {
     }
 }
 
+/// An event's type, and where it was found.
+pub(super) struct FoundType {
+    pub(super) text: String,
+    /// How many of the locations were searched for it.
+    pub(super) searched: usize,
+}
+
 /// Reads the event's type from the first location that has a value.
-pub(super) fn read(locations: &[EventTypeLocation], view: &RequestView<'_>) -> Option<String> {
+pub(super) fn read(locations: &[EventTypeLocation], view: &RequestView<'_>) -> Option<FoundType> {
     for (at, location) in locations.iter().enumerate() {
         let mut types = location.types(view);
         if types.iter().all(|text| text.is_empty()) {
@@ -95,12 +102,15 @@ pub(super) fn read(locations: &[EventTypeLocation], view: &RequestView<'_>) -> O
         }
 
         // The items of a batch can have their types in different members.
+        let mut searched = at + 1;
         if location.is_list() {
+            searched = locations.iter().rposition(EventTypeLocation::is_list)? + 1;
             for other in locations[at + 1..].iter().filter(|other| other.is_list()) {
                 types.extend(other.types(view));
             }
         }
-        return types_text(&types);
+        let text = types_text(&types)?;
+        return Some(FoundType { text, searched });
     }
     None
 }

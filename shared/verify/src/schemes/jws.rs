@@ -755,6 +755,10 @@ impl Check for Jws {
         Some(Sha256::digest(self.token(view).ok()?.signing_input).into())
     }
 
+    fn signs(&self, location: &Selector) -> bool {
+        location.in_body() && self.body_hash.is_some()
+    }
+
     fn is_reusable(&self) -> bool {
         self.body_hash.is_none()
     }

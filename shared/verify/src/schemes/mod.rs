@@ -11,6 +11,7 @@ mod parties;
 pub(crate) mod renewable;
 mod signature;
 mod signature_header;
+mod signed_parts;
 pub(crate) mod special;
 pub(crate) mod template;
 pub(crate) mod time_rule;
@@ -28,12 +29,13 @@ use crate::request::public_url::PublicUrl;
 use crate::request::selector::{self, Selector};
 use crate::request::{RequestView, media_type};
 use crate::verdict::{
-    Dedupe, DuplicatePolicy, Reason, Rejection, SchemeSummary, Verdict, VerifiedEvent, id_text,
-    type_text,
+    Dedupe, DuplicatePolicy, Endpoint, Reason, Rejection, SchemeSummary, Verdict, VerifiedEvent,
+    id_text, type_text,
 };
 use check::{Check, CompileContext, SignedTime, SignsUrl, TimeLocation};
-use event_type::EventTypeLocation;
+use event_type::{EventTypeLocation, FoundType};
 use renewable::{NotRenewable, Renewable};
+use signed_parts::SignedParts;
 use timestamp::{MAX_VALIDITY, TimeLimits};
 
 use crate::{Secret, SignError};
@@ -77,6 +79,7 @@ pub(crate) struct Scheme {
     unique_bodies: bool,
     is_interactive: bool,
     event_type: Vec<EventTypeLocation>,
+    signed_parts: SignedParts,
     has_secret: bool,
     handshake_until: Option<OffsetDateTime>,
 }
@@ -161,14 +164,16 @@ impl Scheme {
             unique_bodies: fields.flag("unique_bodies", false),
             is_interactive: fields.flag("interactive", false),
             event_type: fields.parsed("event_type", EventTypeLocation::parse),
+            signed_parts: SignedParts::default(),
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
         });
 
-        if let Some(scheme) = &mut scheme
-            && scheme.has_one_time_token
-        {
-            time_rule::fit_into_retention(&mut scheme.limits, settings, fields.report);
+        if let Some(scheme) = &mut scheme {
+            scheme.signed_parts = SignedParts::new(scheme);
+            if scheme.has_one_time_token {
+                time_rule::fit_into_retention(&mut scheme.limits, settings, fields.report);
+            }
         }
 
         // These keys are read elsewhere. Mark them as read, so that they are not reported.
@@ -406,8 +411,16 @@ impl Scheme {
     }
 
     pub(crate) fn event_type(&self, view: &RequestView<'_>) -> Option<String> {
-        event_type::read(&self.event_type, view)
-            .or_else(|| type_text(self.check.event_type(view)?.as_bytes()))
+        Some(self.find_type(view)?.text)
+    }
+
+    fn find_type(&self, view: &RequestView<'_>) -> Option<FoundType> {
+        event_type::read(&self.event_type, view).or_else(|| {
+            Some(FoundType {
+                text: type_text(self.check.event_type(view)?.as_bytes())?,
+                searched: self.event_type.len(),
+            })
+        })
     }
 
     /// Reads the event's id and type from a genuine request.
@@ -416,7 +429,19 @@ impl Scheme {
         view: &RequestView<'_>,
         timestamp: Option<OffsetDateTime>,
     ) -> VerifiedEvent {
-        let event_type = self.event_type(view);
+        let found_type = self.find_type(view);
+        let is_type_signed = found_type
+            .as_ref()
+            .is_some_and(|found| self.signed_parts.signs_types_before(found.searched));
+        let event_type = found_type.map(|found| found.text);
+
+        // A one-time token is used up by any request.
+        let endpoint = if self.has_one_time_token {
+            Endpoint::Unknown
+        } else {
+            self.signed_parts.endpoint(self.check.as_ref(), view)
+        };
+
         let ids = self.ids(view);
         let provider_id = if ids.is_empty() {
             None
@@ -436,6 +461,8 @@ impl Scheme {
             provider_id,
             event_type,
             dedupe,
+            compares_type: is_type_signed && !self.has_one_time_token,
+            endpoint,
             min_dedupe_window: None,
             duplicate_policy: self.duplicate_policy,
             is_interaction: self.is_interactive,
@@ -544,6 +571,7 @@ impl Scheme {
             id_event_type,
             version: self.version.iter().map(Selector::spelling).collect(),
             duplicate_policy: self.duplicate_policy,
+            compares_url: !self.signed_parts.prevents_replays(),
             unique_bodies: self.unique_bodies,
             has_one_time_token: self.has_one_time_token,
             accepts_late_retries: self.accepts_late_retries,

@@ -4,8 +4,10 @@
 use super::check::{Check, CompileContext, Coverage, SignedTime, SignsUrl, TimeLocation};
 use super::renewable::{self, NotRenewable, RenewedSignature};
 use super::signature_header::{OfferedSignatures, SignatureFormat};
+use super::signed_parts::endpoint_id;
 use super::template::{Template, TemplatePiece, TemplateValues};
 use super::timestamp::TimeUnit;
+use super::transform::hubspot_decode;
 use crate::config::fields::Fields;
 use crate::config::scheme_type::SignatureType;
 use crate::handshake::OpenTexts;
@@ -17,7 +19,7 @@ use crate::request::public_url::{self, PublicUrl};
 use crate::request::selector::{self, Selector};
 use crate::request::{Request, RequestView};
 use crate::verdict::{Reason, Rejection};
-use crate::{SettingsError, SignError};
+use crate::{ExposeSecret as _, SettingsError, SignError};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
@@ -41,6 +43,8 @@ struct TemplateCheck {
     require: Vec<(Selector, String)>,
     address: PublicUrl,
     secrets_are_newest_first: bool,
+    /// The [`endpoint_id`] of each secret. Empty unless the secrets may belong to several webhooks.
+    secret_endpoints: Vec<i64>,
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Option<Box<dyn Check>> {
@@ -80,7 +84,21 @@ pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Opti
         require,
         address: context.address.clone(),
         secrets_are_newest_first: context.settings.secrets_are_newest_first,
+        secret_endpoints: secret_endpoints(context),
     }))
+}
+
+fn secret_endpoints(context: &CompileContext<'_>) -> Vec<i64> {
+    // Secrets that have an order are versions of one secret, and a renewal signs with the newer
+    // ones too.
+    if context.secrets.len() < 2 || context.settings.secrets_are_newest_first {
+        return Vec::new();
+    }
+
+    let secrets = context.secrets.iter();
+    secrets
+        .map(|secret| endpoint_id(secret.expose_secret()))
+        .collect()
 }
 
 /// Reads the format of the signature header from `split`, `encoding`, `format`,
@@ -753,6 +771,40 @@ impl Check for TemplateCheck {
 
     fn is_reusable(&self) -> bool {
         self.templates.iter().any(Template::ignores_body)
+    }
+
+    fn signs(&self, location: &Selector) -> bool {
+        self.templates.iter().all(|template| {
+            let is_signed_id = template.contains(&TemplatePiece::Id) && self.id.contains(location);
+            is_signed_id
+                || (location.in_body() && template.covers_body())
+                || template.fields().any(|field| field == location)
+        })
+    }
+
+    fn signed_endpoint(&self, view: &RequestView<'_>) -> Option<i64> {
+        if self.templates.iter().all(Template::covers_url) {
+            // One signature can be valid for several spellings of a URL.
+            let url = self.address.url(view.request.target);
+            return Some(endpoint_id(&hubspot_decode(&url)));
+        }
+
+        if self.secret_endpoints.is_empty() {
+            return None;
+        }
+
+        // During a rotation, a request can have a signature for each secret. Anybody could remove
+        // one of those, so neither identifies the webhook.
+        let input = self.read(view).ok()?;
+        if input.candidates.len() != 1 {
+            return None;
+        }
+
+        let signatures = self.all_signatures(&input.template_values)?;
+        let at = signatures
+            .iter()
+            .position(|signature| any_equal(&input.candidates, signature).into())?;
+        Some(self.secret_endpoints[at % self.secret_endpoints.len()])
     }
 
     fn signs_id_without_body(&self) -> bool {

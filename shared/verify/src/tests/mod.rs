@@ -13,6 +13,7 @@ mod partial;
 mod presets;
 mod properties;
 mod renewal;
+mod signed_parts;
 mod signing;
 mod signing_again;
 mod table;

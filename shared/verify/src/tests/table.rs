@@ -23,8 +23,15 @@ fn table() -> String {
 
 fn row(preset: &Preset) -> String {
     if let Some(target) = preset.alias_of {
+        let duplicates = match (
+            preset.verifier["duplicates"].as_str(),
+            preset.duplicates_reference,
+        ) {
+            (Some(policy), Some(source)) => format!(" [`{policy}`]({source})"),
+            _ => String::new(),
+        };
         return format!(
-            "| `{}` | {} | as `{target}` | | | | | | |\n",
+            "| `{}` | {} | as `{target}` | | |{duplicates} | | | |\n",
             preset.name, preset.title
         );
     }

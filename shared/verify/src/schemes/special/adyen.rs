@@ -180,6 +180,11 @@ impl Check for Adyen {
         Ok(())
     }
 
+    /// The id is `pspReference`.
+    fn signs_own_id(&self) -> bool {
+        true
+    }
+
     fn coverage(&self) -> Coverage {
         Coverage {
             what: format!("HMAC-SHA256 of eight fields in {}", self.credential_name()),

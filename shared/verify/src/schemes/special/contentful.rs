@@ -11,6 +11,7 @@ use crate::request::RequestView;
 use crate::request::public_url::{self, PublicUrl};
 use crate::schemes::check::{Check, CompileContext, Coverage, SignsUrl};
 use crate::schemes::renewable::{self, NotRenewable, RenewedSignature};
+use crate::schemes::signed_parts::endpoint_id;
 use crate::schemes::timestamp::TimeUnit;
 use crate::verdict::Rejection;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -246,6 +247,19 @@ impl Check for Contentful {
         let time = view.required_header(TIMESTAMP).ok()?;
         let text = self.signed_text(view, &self.path(view), &time)?;
         Some(Sha256::digest(text).into())
+    }
+
+    fn signed_endpoint(&self, view: &RequestView<'_>) -> Option<i64> {
+        let offered = Encoding::Hex.decode(&view.required_header(SIGNATURE).ok()?);
+        let time = view.required_header(TIMESTAMP).ok()?;
+
+        // Two targets can have one signature, so hash the spelling that was signed.
+        let path = self.path(view);
+        let signed_path = [escape_path(&path), path].into_iter().find(|path| {
+            self.signed_text(view, path, &time)
+                .is_some_and(|text| any_mac_matches(&self.keys, offered.as_slice(), &text).into())
+        })?;
+        Some(endpoint_id(&signed_path))
     }
 
     fn coverage(&self) -> Coverage {
