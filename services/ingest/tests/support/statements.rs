@@ -42,6 +42,10 @@ pub async fn append(client: &Client, source: &str, window_seconds: i64, count: u
                 &bytes,
                 &vec![None::<i64>; count],
                 &vec![false; count],
+                &vec![None::<i64>; count],
+                &vec![false; count],
+                &vec![false; count],
+                &none,
             ],
         )
         .await
