@@ -462,7 +462,8 @@ fn describe_duplicates(method: &SchemeSummary, source: &Source) -> String {
     } else if method.time_protected && !method.is_reusable {
         format!("no id: the same signed content, its timestamp included, {window}")
     } else {
-        format!("no id: only the same Idempotency-Key and body {window}")
+        let window = describe_duration(source.idempotency_key_window);
+        format!("no id: only the same Idempotency-Key and body within {window}")
     }
 }
 
@@ -481,6 +482,9 @@ fn describe_duplicates_by_id(method: &SchemeSummary, window: &str) -> String {
     let fields = [method.id.as_slice(), &method.id_event_type, &method.version].concat();
     text += &format!(" {window}, read from {}", fields.join(", "));
 
+    if method.compares_url {
+        text += "; only at the same URL";
+    }
     if method.duplicate_policy == DuplicatePolicy::Redelivery {
         text += "; a late one is delivered again";
     }
