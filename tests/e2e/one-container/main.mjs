@@ -155,11 +155,11 @@ async function bodyAndHeadersStayUnchanged() {
 async function loweredBodyLimitIsReported() {
   for (const command of [hooksctl("sources", "show", "github"), hooksctl("doctor")]) {
     assert.equal(await command.exitCode, 0, command.output);
-    assert.match(command.output, /lowered from 25\.0 MiB to 4\.0 MiB/);
+    assert.match(command.output, /lowered from 25\.0 MiB to 16\.0 MiB/);
   }
 
   const tooLarge = await send(relay.url, {
-    headers: { "Content-Length": 4 * MIB + 1 },
+    headers: { "Content-Length": 16 * MIB + 1 },
     query: "?key=hidden-key",
   });
   assert.equal(tooLarge.status, 413);
@@ -170,6 +170,9 @@ async function loweredBodyLimitIsReported() {
     (await relay.log()).includes('"status":413,"route":"/ingest/github"'),
   );
   assert.doesNotMatch(await relay.log(), /hidden-key/);
+
+  const body = randomBytes(16 * MIB);
+  assert.ok((await deliver({ body })).body.equals(body));
 }
 
 async function wrongVariablesSayWhatToSet() {
@@ -389,10 +392,7 @@ async function inspectorRunsAlone() {
 
 async function largerContainerAcceptsLargerBodies() {
   await relay.stop();
-  relay = await Container.start({ HOOKS_MAX_BODY_SIZE: "25MiB" }, [
-    "--memory=1g",
-    "--memory-swap=1g",
-  ]);
+  relay = await Container.start({}, ["--memory=1g", "--memory-swap=1g"]);
 
   const body = randomBytes(25 * MIB);
   assert.ok((await deliver({ body })).body.equals(body));

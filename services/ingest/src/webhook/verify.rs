@@ -4,7 +4,7 @@ use crate::http::error::IngestError;
 use crate::http::head::capture;
 use crate::intake::request::IncomingRequest;
 use crate::intake::state::Ingest;
-use crate::sources::ReadySource;
+use crate::sources::{ReadySource, verification_slots_for};
 use crate::store::event::{DedupeIdentity, DedupeRule, NewEvent};
 use hooks_core::config::DedupeWindow;
 use hooks_core::event::{SAMPLE_HEADER, encode_headers, header, ids};
@@ -181,7 +181,12 @@ impl Ingest {
                 .acquire_owned()
                 .await
                 .ok()?,
-            _process: self.verification_slots.clone().acquire_owned().await.ok()?,
+            _process: self
+                .verification_slots
+                .clone()
+                .acquire_many_owned(verification_slots_for(body_bytes))
+                .await
+                .ok()?,
         })
     }
 

@@ -36,7 +36,7 @@ use table::ErrorCollector;
 pub const SYSTEM_SOURCE: &str = "hooks.system";
 
 /// Default of `body_size_limit`, in bytes.
-pub const DEFAULT_BODY_LIMIT: u64 = 1 << 20;
+pub const DEFAULT_BODY_LIMIT: u64 = 25 << 20;
 
 /// The program that reads the configuration. Which keys are resolved depends on the program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

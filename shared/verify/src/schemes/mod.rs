@@ -76,6 +76,7 @@ pub(crate) struct Scheme {
     time_in_body: Option<Selector>,
     unique_bodies: bool,
     is_interactive: bool,
+    is_interactive_without_id: bool,
     event_type: Vec<EventTypeLocation>,
     has_secret: bool,
     handshake_until: Option<OffsetDateTime>,
@@ -160,6 +161,7 @@ impl Scheme {
             duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
             is_interactive: fields.flag("interactive", false),
+            is_interactive_without_id: fields.flag("interactive_without_id", false),
             event_type: fields.parsed("event_type", EventTypeLocation::parse),
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
@@ -418,6 +420,8 @@ impl Scheme {
     ) -> VerifiedEvent {
         let event_type = self.event_type(view);
         let ids = self.ids(view);
+        let is_interaction =
+            self.is_interactive || (self.is_interactive_without_id && ids.is_empty());
         let provider_id = if ids.is_empty() {
             None
         } else {
@@ -438,7 +442,7 @@ impl Scheme {
             dedupe,
             min_dedupe_window: None,
             duplicate_policy: self.duplicate_policy,
-            is_interaction: self.is_interactive,
+            is_interaction,
             scheme,
         }
     }

@@ -57,6 +57,9 @@ struct Expectation {
     /// A person waits for the response.
     #[serde(default)]
     interactive: bool,
+    /// A person waits for the response to a request that has no id.
+    #[serde(default)]
+    interactive_without_id: bool,
 }
 
 /// A request, and the id and type that a preset must read from it.
@@ -232,6 +235,9 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
     }
     if value["token_lifetime"].as_i64() != expected.token_lifetime {
         complaints.push(format!("token_lifetime {}", value["token_lifetime"]));
+    }
+    if (value["interactive_without_id"] == true) != expected.interactive_without_id {
+        complaints.push("mistakes which requests are interactions".to_owned());
     }
     if expected.mask_token && crate::credentials(value).is_empty() {
         complaints.push("does not mask its token".to_owned());
