@@ -7,10 +7,10 @@ retention: ${HOOKS_RETENTION:-30d}
 # The image's nginx. Name your platform's proxies in HOOKS_TRUSTED_PROXIES instead.
 trusted_proxies: [127.0.0.2]
 
-# These limits fit 512 MiB of memory and 20 database connections.
+# These limits fit 512 MiB of memory and 20 database connections. With more memory, the image raises HOOKS_BYTE_BUDGET.
 ingest:
   max_connections: 5
-  byte_budget: 48MiB
+  byte_budget: ${HOOKS_BYTE_BUDGET:-48MiB}
 
 subscribe:
   max_connections: 3

@@ -192,6 +192,10 @@ pub struct Setup {
     /// Whether the provider never sends a request again by itself, whatever went wrong.
     #[serde(default)]
     pub never_retries: bool,
+    /// Whether the provider, with its default settings, retries every webhook for at least an hour.
+    /// Ingest drops such webhooks first if it can't hold all during an outage.
+    #[serde(default)]
+    pub keeps_retrying: bool,
     /// What to do about webhooks that ingest has rejected, if the provider does not retry those.
     pub resend: Option<String>,
     /// Why the provider may send a request without a signature, and what to do about it.

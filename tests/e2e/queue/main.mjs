@@ -131,7 +131,7 @@ async function bodiesKeepTheirBytes() {
   const json = '{ "item" :  "thé",\r\n\r\n"price": 1.50 }\n';
   const compressed = gzipSync(json);
 
-  // Equal bodies are two events. The last body has the default `body_size_limit`.
+  // Equal bodies are two events. The last body needs more than the default `max_payload` of NATS.
   for (const body of [json, json, "", randomBytes(MIB)]) await sendEvent(body);
   await sendEvent(compressed, { "content-encoding": "gzip" });
 

@@ -10,7 +10,6 @@ const DEFAULT_BYTE_BUDGET: u64 = 256 << 20;
 const MIN_BYTE_BUDGET: u64 = 1 << 20;
 const DEFAULT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 const MIN_COMMIT_DEADLINE: Duration = Duration::from_millis(100);
-const DEFAULT_HOLD_FOR: Duration = Duration::from_secs(3600);
 const MIN_HOLD_FOR: Duration = Duration::from_secs(1);
 
 /// The minimum number of connections: one each for a writer, NOTIFY, recovery and a shared pool.
@@ -34,9 +33,20 @@ pub struct IngestSettings {
     pub byte_budget: u64,
     /// How long a request waits for the database before it gets 503, at least 100 ms.
     pub commit_deadline: Duration,
-    /// How long ingest keeps a webhook in memory after its 503, and still tries to store it. At
-    /// least 1 s, or None if this is switched off.
-    pub hold_for: Option<Duration>,
+    /// How long ingest keeps a webhook in memory after its 503, and still tries to store it.
+    pub hold_for: HoldFor,
+}
+
+/// The setting `hold_for`.
+#[derive(Debug, Clone, Copy, Default)]
+pub enum HoldFor {
+    /// As long as memory allows.
+    #[default]
+    Unlimited,
+    /// At least 1 s.
+    AtMost(Duration),
+    /// No webhook is held.
+    Off,
 }
 
 impl IngestSettings {
@@ -51,16 +61,11 @@ impl IngestSettings {
             commit_deadline: table
                 .duration("commit_deadline")
                 .unwrap_or(DEFAULT_COMMIT_DEADLINE),
-            hold_for: table
-                .parsed("hold_for", parse_hold_for)
-                .unwrap_or(Some(DEFAULT_HOLD_FOR)),
+            hold_for: table.parsed("hold_for", parse_hold_for).unwrap_or_default(),
         };
 
         if settings.byte_budget < MIN_BYTE_BUDGET {
-            table.reject(
-                "byte_budget",
-                "must be at least 1MiB, the default size limit of one event",
-            );
+            table.reject("byte_budget", "must be at least 1MiB");
         }
         if settings.commit_deadline < MIN_COMMIT_DEADLINE {
             table.reject(
@@ -91,14 +96,14 @@ impl IngestSettings {
     }
 }
 
-fn parse_hold_for(text: &str) -> Result<Option<Duration>, FieldError> {
+fn parse_hold_for(text: &str) -> Result<HoldFor, FieldError> {
     if text == "off" {
-        return Ok(None);
+        return Ok(HoldFor::Off);
     }
 
     let duration = parse_duration(text)?;
     if duration < MIN_HOLD_FOR {
         return Err(format!("`{text}` is too short: use at least 1s, or `off`").into());
     }
-    Ok(Some(duration))
+    Ok(HoldFor::AtMost(duration))
 }

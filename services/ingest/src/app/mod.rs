@@ -32,7 +32,6 @@ use hooks_core::sources::LiveSources;
 use hooks_core::tasks::EssentialTasks;
 use hooks_core::telemetry::admin;
 use hooks_core::telemetry::spans::Spans;
-use hooks_ingest_api::config::IngestSettings;
 use hooks_ingest_api::store_problems::StoreProblem;
 use log::Level;
 use proxy_probe::ProxyProbes;
@@ -198,8 +197,8 @@ pub async fn build(
         sources: sources.clone(),
         writers,
         outages,
-        hold_limit: hold_limit(&config.ingest),
-        budget: MemoryBudget::new(config.ingest.byte_budget),
+        settings: config.ingest,
+        budget: MemoryBudget::sparing_small_bodies(config.ingest.byte_budget),
         clock: dependencies.clock,
         metrics,
         spans: dependencies.spans.clone(),
@@ -236,12 +235,6 @@ pub async fn build(
         stop_recovery,
         spans: dependencies.spans,
     })
-}
-
-/// How long after its arrival a webhook may be held. This includes `commit_deadline`, because
-/// `hold_for` counts only from the 503.
-fn hold_limit(settings: &IngestSettings) -> Option<Duration> {
-    Some(settings.hold_for?.saturating_add(settings.commit_deadline))
 }
 
 fn duplicates_level() -> Level {

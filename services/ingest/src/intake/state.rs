@@ -14,10 +14,11 @@ use hooks_core::server::budget::{MemoryBudget, Reservation};
 use hooks_core::telemetry::logging::target;
 use hooks_core::telemetry::spans::Spans;
 use hooks_core::timing::clock::Clock;
+use hooks_ingest_api::config::IngestSettings;
 use ipnet::IpNet;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 
@@ -28,8 +29,7 @@ pub struct Ingest {
     pub sources: CurrentSources,
     pub writers: WriterPool,
     pub outages: Outages,
-    /// How long after its arrival a webhook may still be held. `None` if `hold_for` is off.
-    pub hold_limit: Option<Duration>,
+    pub settings: IngestSettings,
     pub budget: MemoryBudget,
     pub clock: Clock,
     pub metrics: Metrics,

@@ -22,7 +22,7 @@ hooks_core::text_enum! {
         /// It was never held: `hold_for` is off, `webhook/holding.rs` has ruled it out, or it got
         /// its 503 before it could be verified.
         NotHeld = "not_held",
-        /// Its time limit for being held ran out.
+        /// Its one-time token has expired, or `hold_for` is set and has passed.
         Expired = "expired",
         /// It was dropped, because held webhooks had used up their share of `byte_budget`.
         NoCapacity = "no_capacity",

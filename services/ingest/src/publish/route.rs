@@ -6,6 +6,7 @@ use crate::http::error::IngestError;
 use crate::intake::request::content_length;
 use crate::intake::state::Ingest;
 use crate::sources::ReadySource;
+use crate::store::event::NewEvent;
 use crate::writer::{EventOrigin, StoreOutcome};
 use actix_web::http::header::AUTHORIZATION;
 use actix_web::web::{Bytes, Data, Payload};
@@ -64,6 +65,11 @@ impl Ingest {
         memory.protect()?;
         server::trust(request);
 
+        // An envelope is a copy of its event's data.
+        if source.envelope {
+            memory.resize(memory.bytes() + body.len() as u64);
+        }
+
         let events = self.parse_events(request, &source, &body)?;
         let results = self.store_published(&source, events).await?;
 
@@ -105,7 +111,7 @@ impl Ingest {
         request: &HttpRequest,
         source: &ReadySource,
         body: &Bytes,
-    ) -> Result<Vec<PublishedEvent>, IngestError> {
+    ) -> Result<Vec<NewEvent>, IngestError> {
         let idempotency_key = idempotency_key(request)?;
         let lines = serde_json::Deserializer::from_slice(body).into_iter::<PublishRequest<'_>>();
         let mut events = Vec::new();
@@ -124,14 +130,18 @@ impl Ingest {
                 1 => key.to_owned(),
                 _ => format!("{key}/{number}"),
             });
-            events.push(PublishedEvent {
+            let event = PublishedEvent {
                 event_id: ids::event_id(self.clock.now()),
                 event_type: line.event_type,
                 key: line.key.or(key_from_header),
                 headers: line.headers,
                 body: body.slice_ref(line.data.get().as_bytes()),
                 remote_addr: self.sender(request),
-            });
+            };
+
+            // Convert each event at once, which frees its parsed headers.
+            let event = event.into_event(source);
+            events.push(event.map_err(|error| invalid_event(number, error))?);
         }
 
         if events.is_empty() {
@@ -148,22 +158,14 @@ impl Ingest {
     async fn store_published(
         &self,
         source: &ReadySource,
-        events: Vec<PublishedEvent>,
+        events: Vec<NewEvent>,
     ) -> Result<Vec<PublishResponse>, IngestError> {
-        let mut new_events = Vec::new();
-        for (number, event) in (1..).zip(events) {
-            let event = event.into_event(source);
-            new_events.push(event.map_err(|error| invalid_event(number, error))?);
-        }
-        let ids: Vec<String> = new_events
-            .iter()
-            .map(|event| event.event_id.clone())
-            .collect();
+        let ids: Vec<String> = events.iter().map(|event| event.event_id.clone()).collect();
 
         let began = self.clock.now();
         let waiting_since = Instant::now();
         let mut commits = Vec::new();
-        for event in new_events {
+        for event in events {
             // The request's own reservation already covers all bodies.
             let memory = self.budget.reserve(0)?;
             commits.push(self.commit(

@@ -13,8 +13,8 @@ use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, RecoverSettings, Sour
 use hooks_core::service::StartError;
 use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{
-    Ack, CompiledVerifier, KeyStore, SettingsError, SignatureCheck, Verifier, VerifierSettings,
-    stale_after,
+    Ack, CompiledVerifier, DuplicatePolicy, KeyStore, Preset, SettingsError, SignatureCheck,
+    Verifier, VerifierSettings,
 };
 use senders::ProviderHeaders;
 use serde_json::Value;
@@ -24,9 +24,45 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 
-/// How many large bodies are verified concurrently. Each verification can take a few megabytes that
-/// the memory budget doesn't count.
+/// How many large bodies are verified concurrently. Each verification can take memory that the
+/// budget doesn't count: a few megabytes, or for Ed25519 a copy of the body.
 pub const MAX_LARGE_VERIFICATIONS: usize = 4;
+/// The memory that one of these verifications may take.
+const VERIFICATION_SLOT_BYTES: usize = 16 << 20;
+
+/// As how many of the [`MAX_LARGE_VERIFICATIONS`] a body counts.
+pub fn verification_slots_for(body_bytes: usize) -> u32 {
+    let slots = body_bytes.div_ceil(VERIFICATION_SLOT_BYTES);
+    slots.min(MAX_LARGE_VERIFICATIONS) as u32
+}
+
+/// Whether a provider sends a webhook again after a 503.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProviderRetries {
+    /// For at least an hour.
+    Reliably,
+    /// Only briefly, or the provider is unknown.
+    Perhaps,
+    Never,
+}
+
+impl ProviderRetries {
+    fn of(verifier: &Verifier, preset: Option<&Preset>) -> Self {
+        let resends_only_on_request = verifier
+            .summary()
+            .iter()
+            .any(|scheme| scheme.duplicate_policy == DuplicatePolicy::Redelivery);
+        if resends_only_on_request {
+            return Self::Never;
+        }
+
+        match preset.and_then(|preset| preset.setup) {
+            Some(setup) if setup.never_retries => Self::Never,
+            Some(setup) if setup.keeps_retrying => Self::Reliably,
+            _ => Self::Perhaps,
+        }
+    }
+}
 
 /// A source that is ready to receive requests.
 #[derive(Debug)]
@@ -52,8 +88,7 @@ pub struct ReadySource {
     pub envelope: bool,
     pub recover: Option<RecoverSettings>,
     pub dedupe_window: DedupeWindow,
-    /// An event whose signed timestamp is older than this is stale, so listeners skip it.
-    pub stale_after: Option<Duration>,
+    pub retries: ProviderRetries,
     /// The age at which a one-time token expires, if the source has such tokens.
     pub token_max_age: Option<Duration>,
     /// Limits how many of this source's large bodies are verified concurrently, so that an attack
@@ -100,8 +135,8 @@ impl ReadySource {
         let ready = Self {
             name: Arc::from(source.name.as_str()),
             token_max_age: token_max_age(&verifier),
+            retries: ProviderRetries::of(&verifier, preset.as_ref()),
             verifier,
-            stale_after: stale_after(&settings).map_err(|error| vec![error])?,
             settings,
             record_rejected: source.record_rejected,
             is_published: source.is_published(),

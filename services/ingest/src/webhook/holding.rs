@@ -1,66 +1,48 @@
 //! Decides whether a webhook may be *held*, and for how long. A held webhook got 503 because it
 //! couldn't be stored in time, but ingest keeps it in memory and still tries to store it.
 //!
-//! Storing an event twice is better than losing it, so most webhooks are held. But holding must
-//! never make the provider's own retry useless.
+//! A duplicate or a stale copy is better than a loss, so by default only memory limits holding.
 
-use super::verify::{CheckedRequest, dedupe_rule};
 use crate::sources::ReadySource;
-use hooks_core::config::DedupeWindow;
-use hooks_verify::{Dedupe, DuplicatePolicy, VerifiedEvent};
+use crate::writer::HoldLimit;
+use hooks_ingest_api::config::{HoldFor, IngestSettings};
+use hooks_verify::VerifiedEvent;
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// The time until which a webhook may be held, at most `limit` after its arrival. None if it must
-/// not be held.
-pub fn deadline(
-    mut limit: Duration,
+/// How long a webhook that was verified at `verified_at` may be held.
+pub fn limit(
+    settings: &IngestSettings,
     source: &ReadySource,
-    checked: &CheckedRequest,
     verified: &VerifiedEvent,
-) -> Option<OffsetDateTime> {
+    verified_at: OffsetDateTime,
+) -> HoldLimit {
     // A person was waiting for the response and has already seen an error, so storing the request
     // later would be useless.
     if verified.is_interaction {
-        return None;
+        return HoldLimit::NotHeld;
     }
 
-    let rule = dedupe_rule(source, verified, &checked.incoming);
-    let identity = match &rule {
-        Some(rule) => Some(rule.dedupe.as_ref()),
-        None => verified.dedupe.as_ref(),
+    let configured_end = match settings.hold_for {
+        HoldFor::Off => return HoldLimit::NotHeld,
+        HoldFor::Unlimited => None,
+        HoldFor::AtMost(duration) => {
+            let responded_at = saturating_add(verified_at, settings.commit_deadline);
+            Some(saturating_add(responded_at, duration))
+        }
     };
-
-    // If only the signed content identifies the webhook, a retry with a new signature is not
-    // recognised as a duplicate, so holding would turn every retry into another event.
-    let provider_retries = verified.duplicate_policy != DuplicatePolicy::Redelivery;
-    if provider_retries && matches!(identity, Some(Dedupe::SignedContent(_))) {
-        return None;
-    }
-
-    if let Some(rule) = rule
-        && let DedupeWindow::For(window) = rule.window
-    {
-        limit = limit.min(window / 2);
-    }
-    let mut until = saturating_add(checked.at, limit);
-
-    // Stop holding when the signature becomes stale. Listeners would skip the stale event, and the
-    // provider's fresh retry would be discarded as its duplicate.
-    if let Some(signed_at) = verified.timestamp
-        && let Some(max_age) = source.stale_after
-    {
-        until = until.min(saturating_add(signed_at, max_age));
-    }
 
     // Stop holding when a one-time token expires. From then on, retention may delete the event that
     // first used the token, so a second use would go unnoticed.
-    if let Some(signed_at) = verified.timestamp
-        && let Some(max_age) = source.token_max_age
-    {
-        until = until.min(saturating_add(signed_at, max_age));
+    let token_expiry = match (verified.timestamp, source.token_max_age) {
+        (Some(signed_at), Some(max_age)) => Some(saturating_add(signed_at, max_age)),
+        _ => None,
+    };
+
+    match [configured_end, token_expiry].into_iter().flatten().min() {
+        Some(end) => HoldLimit::Until(end),
+        None => HoldLimit::Unlimited,
     }
-    Some(until)
 }
 
 /// Adds without overflowing, because a configured duration can reach beyond the latest valid date.

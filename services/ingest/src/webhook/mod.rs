@@ -226,13 +226,10 @@ impl Ingest {
         memory: Reservation,
     ) -> Result<HttpResponse, IngestError> {
         let source = request.source;
-        let hold_until = self
-            .hold_limit
-            .and_then(|limit| holding::deadline(limit, source, &checked, &verified));
         let origin = EventOrigin::Webhook(Webhook {
             source: source.clone(),
             verified_at: checked.at,
-            hold_until,
+            hold_limit: holding::limit(&self.settings, source, &verified, checked.at),
         });
 
         // Only a redelivery needs the provider's id after the event is handed to the writers.

@@ -2,6 +2,7 @@
 //! them.
 
 use super::StoreJob;
+use crate::sources::ProviderRetries;
 use std::collections::{BTreeMap, HashMap};
 
 /// The held jobs of one source, in their order of arrival and without duplicates.
@@ -23,12 +24,35 @@ impl HeldJobs {
         self.bytes
     }
 
-    /// Adds a job. If a held job has the same merge key, the two are duplicates and are merged.
+    /// Whether the provider of these jobs retries. None if there is no job.
+    pub fn retries(&self) -> Option<ProviderRetries> {
+        Some(self.jobs.values().next_back()?.origin.retries())
+    }
+
+    /// Finds the held job of which this one is a duplicate.
+    ///
+    /// A held job with the same key is another event if it has arrived outside the deduplication
+    /// window. Both would be stored at about the same time and then look like duplicates, so the
+    /// held one gives up the key.
+    pub fn find_copy(&mut self, job: &StoreJob) -> Option<&StoreJob> {
+        let number = *self.numbers.get(&job.merge_key)?;
+        let held = self.jobs.get_mut(&number)?;
+        if job.is_in_window_of(held) {
+            return Some(held);
+        }
+
+        self.numbers.remove(&held.merge_key);
+        held.forget_identity();
+        self.numbers.insert(held.merge_key, number);
+        None
+    }
+
+    /// Adds a job, or merges it with its held copy.
     pub fn insert(&mut self, mut job: StoreJob) {
-        if let Some(&number) = self.numbers.get(&job.merge_key)
-            && let Some(duplicate) = self.remove(number)
+        if let Some(number) = self.find_copy(&job).map(|copy| copy.number)
+            && let Some(copy) = self.remove(number)
         {
-            job = merge(job, duplicate);
+            job = merge(job, copy);
         }
 
         self.bytes += job.event.size();
@@ -72,13 +96,13 @@ impl HeldJobs {
 /// Keeps the earlier of two duplicates, as the event log would.
 ///
 /// If the retry has a newer signed timestamp, it replaces the earlier job at that job's position,
-/// because it can be held for longer.
+/// because receivers and listeners may reject the earlier signature as stale.
 fn merge(mut first: StoreJob, mut retry: StoreJob) -> StoreJob {
     if retry.number < first.number {
         std::mem::swap(&mut first, &mut retry);
     }
 
-    if retry.event.provider_timestamp > first.event.provider_timestamp {
+    if retry.is_fresher_than(&first) {
         retry.number = first.number;
         return retry;
     }

@@ -2,11 +2,12 @@
 //! job is either dropped or *held*, which means that ingest still tries to store it.
 
 use crate::outage::{OutageOutcome, Outages};
-use crate::sources::{CurrentSources, ReadySource};
+use crate::sources::{CurrentSources, ProviderRetries, ReadySource};
 use crate::store::event::NewEvent;
 use hooks_core::event::decode_headers;
 use hooks_core::server::budget::Reservation;
 use hooks_verify::{Request, Verdict};
+use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;
@@ -49,9 +50,32 @@ pub enum EventOrigin {
 }
 
 impl EventOrigin {
-    pub fn may_be_held(&self) -> bool {
-        matches!(self, Self::Webhook(webhook) if webhook.hold_until.is_some())
+    pub fn hold_limit(&self) -> HoldLimit {
+        match self {
+            Self::RetryingSender => HoldLimit::NotHeld,
+            Self::Webhook(webhook) => webhook.hold_limit,
+        }
     }
+
+    pub fn may_be_held(&self) -> bool {
+        self.hold_limit() != HoldLimit::NotHeld
+    }
+
+    pub fn retries(&self) -> ProviderRetries {
+        match self {
+            Self::RetryingSender => ProviderRetries::Reliably,
+            Self::Webhook(webhook) => webhook.source.retries,
+        }
+    }
+}
+
+/// How long an event may be held.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HoldLimit {
+    NotHeld,
+    Until(OffsetDateTime),
+    /// As long as memory allows.
+    Unlimited,
 }
 
 /// What is needed to hold a webhook, and to verify it again afterwards.
@@ -60,8 +84,7 @@ pub struct Webhook {
     /// The source as it was when it verified the request.
     pub source: Arc<ReadySource>,
     pub verified_at: OffsetDateTime,
-    /// The time until which the webhook may be held. None if it must not be held.
-    pub hold_until: Option<OffsetDateTime>,
+    pub hold_limit: HoldLimit,
 }
 
 /// An event that waits to be stored, with the state of its attempts.
@@ -73,14 +96,14 @@ pub struct StoreJob {
     pub memory: Reservation,
     /// Makes a stopping process wait for this job. Only a job that may be held has this token.
     pub _delays_stop: Option<TaskTrackerToken>,
-    /// The channel to the waiting sender. It is dropped when the job becomes held, which gives the
-    /// sender its 503.
+    /// The channel to the waiting sender. Dropping it gives the sender its 503.
     pub reply: Option<oneshot::Sender<StoreOutcome>>,
     /// When its sender began to wait.
     pub waiting_since: Instant,
     /// The job's position in the order of arrival. The queue sets it.
     pub number: u64,
-    /// A hash of the whole request, if deduplication is off. See [`NewEvent::fingerprint`].
+    /// A hash of the whole request, if nothing else identifies the retries that its provider is
+    /// known to send. See [`NewEvent::fingerprint`].
     pub fingerprint: Option<[u8; 32]>,
     /// Held jobs with the same merge key are merged into one. This is the event's `dedupe_key`, or
     /// the merge key of the source's previous job if both have the same fingerprint.
@@ -149,10 +172,32 @@ impl StoreJob {
         self.event.window_seconds + self.held_seconds.unwrap_or(0)
     }
 
-    /// Marks the job as held, which gives the sender its 503. From now on, the whole event counts
-    /// against the memory budget, not only its body.
+    /// Whether two jobs with the same merge key have arrived close enough to be duplicates.
+    pub fn is_in_window_of(&self, other: &Self) -> bool {
+        let window = self.event.window_seconds.max(other.event.window_seconds);
+        match (self.webhook(), other.webhook()) {
+            (Some(own), Some(others)) if window > 0 => {
+                (own.verified_at - others.verified_at).whole_seconds().abs() < window
+            }
+            _ => true,
+        }
+    }
+
+    /// Gives the event a key of its own, as if deduplication were off.
+    pub fn forget_identity(&mut self) {
+        self.event.dedupe_key = Sha256::digest(&self.event.event_id).into();
+        self.event.window_seconds = 0;
+        self.merge_key = self.event.dedupe_key;
+    }
+
+    /// Whether this job's signed time is later than the other's.
+    pub fn is_fresher_than(&self, other: &Self) -> bool {
+        self.event.provider_timestamp > other.event.provider_timestamp
+    }
+
+    /// Marks the job as held. From now on, the whole event counts against the memory budget, not
+    /// only its body.
     pub fn begin_holding(&mut self) {
-        self.reply = None;
         self.held_seconds = Some(0);
 
         let body_bytes = self.event.body.len() as u64;

@@ -16,11 +16,11 @@ mod quarantine;
 mod queue;
 mod single_statement;
 
-pub use job::{EventOrigin, StoreOutcome, Webhook};
+pub use job::{EventOrigin, HoldLimit, StoreOutcome, Webhook};
 
 use crate::metrics::Metrics;
 use crate::outage::Outages;
-use crate::sources::CurrentSources;
+use crate::sources::{CurrentSources, ProviderRetries};
 use crate::store::event::NewEvent;
 use crate::store::notifier::Notifier;
 use hooks_core::Clock;
@@ -95,9 +95,15 @@ impl WriterPool {
         } else {
             None
         };
+        // Two identical requests without an id are two events, unless the second is a retry.
+        let fingerprint = match origin.retries() {
+            ProviderRetries::Reliably => event.fingerprint(),
+            ProviderRetries::Perhaps | ProviderRetries::Never => None,
+        };
+
         let (reply, result) = oneshot::channel();
         let job = StoreJob {
-            fingerprint: event.fingerprint(),
+            fingerprint,
             merge_key: event.dedupe_key,
             _delays_stop: delays_stop,
             event,

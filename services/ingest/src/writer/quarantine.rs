@@ -1,8 +1,8 @@
 //! The quarantine is for held webhooks that keep failing while the database stores other events.
 //! They wait outside their source's queue, so that newer events can overtake them.
 
-use super::StoreJob;
 use super::held::HeldJobs;
+use super::{HoldLimit, StoreJob};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,9 +11,9 @@ use time::OffsetDateTime;
 /// The first pause between attempts. It is long, because storing such a webhook can crash a
 /// database server that has too little memory.
 const MIN_PAUSE: Duration = Duration::from_secs(30);
-/// The longest pause. The default `hold_for` then allows about ten attempts.
-const MAX_PAUSE: Duration = Duration::from_secs(600);
-/// How long before its `hold_until` a job gets its last attempt.
+/// The longest pause. Such a webhook may be held for days, and every attempt has that risk.
+const MAX_PAUSE: Duration = Duration::from_secs(3600);
+/// How long before the end of its [`HoldLimit`] a job gets its last attempt.
 const LAST_ATTEMPT_MARGIN: Duration = Duration::from_secs(5);
 
 /// The jobs that are quarantined until their next attempt.
@@ -32,13 +32,9 @@ impl Quarantine {
         self.by_source.entry(source.clone()).or_default()
     }
 
-    /// Removes the newest job of the source that uses the most bytes.
-    pub fn pop_newest(&mut self) -> Option<StoreJob> {
-        let largest = self
-            .by_source
-            .values_mut()
-            .max_by_key(|held| held.bytes())?;
-        largest.pop_newest()
+    /// The quarantined jobs of each source.
+    pub fn sources(&mut self) -> impl Iterator<Item = &mut HeldJobs> {
+        self.by_source.values_mut()
     }
 
     pub fn remove_where(&mut self, select: impl Fn(&StoreJob) -> bool) -> Vec<StoreJob> {
@@ -57,7 +53,7 @@ impl Quarantine {
 pub fn next_attempt(job: &StoreJob, now: OffsetDateTime) -> Instant {
     let mut pause = job.waiting_since.elapsed().clamp(MIN_PAUSE, MAX_PAUSE);
 
-    if let Some(hold_until) = job.webhook().and_then(|webhook| webhook.hold_until)
+    if let HoldLimit::Until(hold_until) = job.origin.hold_limit()
         && let Ok(until_last_attempt) = Duration::try_from(hold_until - now - LAST_ATTEMPT_MARGIN)
     {
         pause = pause.min(until_last_attempt);

@@ -7,10 +7,12 @@
 
 use super::held::HeldJobs;
 use super::quarantine::Quarantine;
-use super::{StoreJob, WriterSettings};
+use super::{HoldLimit, StoreJob, WriterSettings};
 use crate::outage::{OutageOutcome, Outages};
+use crate::sources::ProviderRetries;
 use hooks_core::Clock;
 use hooks_core::db::MAX_KEPT_BUFFER_BYTES;
+use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -61,6 +63,27 @@ struct HoldTracker {
     total: HeldAmount,
     clock: Clock,
     outages: Outages,
+}
+
+/// The order in which held jobs are dropped when memory runs out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum DropOrder {
+    WillBeRetried,
+    /// The database may never store it.
+    Quarantined,
+    MayBeRetried,
+    WontBeRetried,
+}
+
+impl DropOrder {
+    fn of(retries: ProviderRetries, is_quarantined: bool) -> Self {
+        match retries {
+            ProviderRetries::Reliably => Self::WillBeRetried,
+            _ if is_quarantined => Self::Quarantined,
+            ProviderRetries::Perhaps => Self::MayBeRetried,
+            ProviderRetries::Never => Self::WontBeRetried,
+        }
+    }
 }
 
 /// A number of held events, and their total size.
@@ -116,7 +139,15 @@ impl JobQueue {
         queue.last_fingerprint = job.fingerprint;
         queue.last_merge_key = job.merge_key;
 
-        queue.waiting.push_back(job);
+        // A fresh retry replaces its held copy at once. If it waited behind the copy, the copy would
+        // be stored with its stale signature, and the retry discarded as a duplicate.
+        let copy = queue.held.find_copy(&job);
+        if job.origin.may_be_held() && copy.is_some_and(|copy| job.is_fresher_than(copy)) {
+            job.begin_holding();
+            self.holding.insert(&mut queue.held, job);
+        } else {
+            queue.waiting.push_back(job);
+        }
     }
 
     pub fn has_batch(&self) -> bool {
@@ -259,7 +290,7 @@ impl JobQueue {
         self.forget_empty();
     }
 
-    /// Drops the held jobs that are past their `hold_until`. This scans all held jobs.
+    /// Drops the held jobs that are past their [`HoldLimit`]. This scans all held jobs.
     pub fn drop_expired(&mut self) {
         let now = self.holding.clock.now();
         for job in self.quarantine.remove_where(|job| has_expired(job, now)) {
@@ -292,26 +323,29 @@ impl JobQueue {
     }
 
     /// Drops held jobs until their total size is within the limit.
-    ///
-    /// Jobs that are quarantined go first, because they are the least likely to be stored. Then the
-    /// source with the most bytes loses its newest jobs, so that one busy source cannot crowd out
-    /// the others.
     fn make_room(&mut self) {
         while self.holding.total.bytes > self.holding.max_bytes
-            && let Some(job) = self.quarantine.pop_newest()
+            && let Some(job) = self.pop_most_dispensable()
         {
             self.holding.drop_held(&job, OutageOutcome::NoCapacity);
         }
+    }
 
-        while self.holding.total.bytes > self.holding.max_bytes
-            && let Some(queue) = self
-                .by_source
-                .values_mut()
-                .max_by_key(|queue| queue.held.bytes())
-            && let Some(job) = queue.held.pop_newest()
-        {
-            self.holding.drop_held(&job, OutageOutcome::NoCapacity);
-        }
+    /// Removes the held job that comes first in [`DropOrder`]. Among equals, the source with the
+    /// most bytes loses its newest job, so that one busy source cannot crowd out the others.
+    fn pop_most_dispensable(&mut self) -> Option<StoreJob> {
+        let quarantined = self.quarantine.sources().map(|held| (held, true));
+        let queues = self.by_source.values_mut();
+        let queued = queues.map(|queue| (&mut queue.held, false));
+
+        let candidates = quarantined
+            .chain(queued)
+            .filter_map(|(held, is_quarantined)| {
+                let order = DropOrder::of(held.retries()?, is_quarantined);
+                Some((order, held))
+            });
+        let (_, held) = candidates.min_by_key(|(order, held)| (*order, Reverse(held.bytes())))?;
+        held.pop_newest()
     }
 
     fn forget_empty(&mut self) {
@@ -383,7 +417,14 @@ impl HoldTracker {
 
         if !job.is_held() {
             self.outages.begin(job.waiting_since);
+            job.reply = None;
             job.begin_holding();
+        }
+
+        // Making room for a job that can never fit would only drop the others too.
+        if job.event.size() > self.max_bytes {
+            job.record_outcome(&self.outages, OutageOutcome::NoCapacity);
+            return;
         }
         self.insert(held, job);
     }
@@ -425,9 +466,10 @@ fn is_large(job: &StoreJob) -> bool {
 }
 
 fn has_expired(job: &StoreJob, now: OffsetDateTime) -> bool {
-    match job.webhook().and_then(|webhook| webhook.hold_until) {
-        Some(hold_until) => now >= hold_until,
-        None => true,
+    match job.origin.hold_limit() {
+        HoldLimit::NotHeld => true,
+        HoldLimit::Until(end) => now >= end,
+        HoldLimit::Unlimited => false,
     }
 }
 

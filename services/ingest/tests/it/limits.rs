@@ -1,10 +1,13 @@
 //! Limits for one body, for all bodies together, and for the number of headers.
 
-use crate::support::{event_count, hub, ingest_with, post, wait_for_body_bytes};
+use crate::support::{
+    SECRET, bare, event_count, hub, ingest_with, plain, post, wait_for_body_bytes,
+};
+use hooks_core::config::DEFAULT_BODY_LIMIT;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawConnection, exchange, request};
 use hooks_testkit::relay::Program;
-use hooks_testkit::sign::borrowed;
+use hooks_testkit::sign::{STANDARD_WEBHOOKS_SECRET, borrowed};
 
 const SMALL: &str = "
 sources:
@@ -110,6 +113,74 @@ async fn preset_and_source_set_the_body_limit() {
         .query_one("select length(body) from events where source = 'hub'", &[])
         .await;
     assert_eq!(length.get::<_, i32>(0), (1 << 20) + 1);
+}
+
+#[tokio::test]
+async fn bodies_of_25_mib_are_accepted_by_default() {
+    let relay = ingest_with(&format!(
+        "sources:
+  lab: {{verifier: gitlab_signing_token, secret: {STANDARD_WEBHOOKS_SECRET}}}
+  custom:
+    verifier: {{type: hmac, signature: ['header:X-Signature'], signed: '{{body}}'}}
+    secret: {SECRET}"
+    ))
+    .await;
+    let body = vec![b'x'; 25 << 20];
+
+    for (source, headers) in [("lab", plain("push", &body)), ("custom", bare(&body))] {
+        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
+        connection
+            .send(&post(source, &headers, &body))
+            .await
+            .expect("send");
+
+        let stored =
+            format!("select max(length(body))::text from events where source = '{source}'");
+        relay.db.wait_for(&stored, &body.len().to_string()).await;
+    }
+
+    let longer = (body.len() + 1).to_string();
+    let response = relay.post("lab", &[("Content-Length", &longer)], b"").await;
+    assert_eq!(response.status, 413);
+}
+
+#[test]
+fn no_preset_has_a_lower_limit_than_the_default() {
+    for preset in hooks_verify::presets() {
+        let alternatives = match preset.verifier.as_array() {
+            Some(list) => list.as_slice(),
+            None => std::slice::from_ref(preset.verifier),
+        };
+
+        for limit in alternatives
+            .iter()
+            .filter_map(|it| it["body_size_limit"].as_str())
+        {
+            let bytes = hooks_core::config::parse_size(limit).expect("a size");
+            assert!(bytes >= DEFAULT_BODY_LIMIT, "{}", preset.name);
+        }
+    }
+}
+
+#[tokio::test]
+async fn small_webhook_that_arrives_slowly_is_not_cut_for_large_uploads() {
+    let relay = ingest_with(SMALL).await;
+    let webhook = post("hub", &hub("small", b"1234"), b"1234");
+    let (start, end) = webhook.split_at(webhook.len() - 1);
+    let mut small = RawConnection::connect(relay.address(Program::Ingest)).await;
+    small.send(start).await.expect("send");
+    wait_for_body_bytes(&relay, 3).await;
+
+    let upload = post("large", &Vec::new(), &vec![b'x'; 1_500_000]);
+    let mut stalled = RawConnection::connect(relay.address(Program::Ingest)).await;
+    let unfinished = &upload[..upload.len() - 1];
+    stalled.send(unfinished).await.expect("send");
+    wait_for_body_bytes(&relay, 3 + 1_499_999).await;
+    exchange(relay.address(Program::Ingest), &upload).await;
+    assert_eq!(stalled.recv().await.expect("a response").status, 503);
+
+    small.send(end).await.expect("send");
+    assert_eq!(small.recv().await.expect("a response").status, 200);
 }
 
 #[tokio::test]

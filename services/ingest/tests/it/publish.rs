@@ -380,3 +380,20 @@ async fn envelope_has_the_type_and_duplicates_are_compared_on_the_data() {
         "{stored}"
     );
 }
+
+#[tokio::test]
+async fn large_event_is_accepted_but_large_headers_are_not_even_parsed() {
+    let relay = start().await;
+    let zeros = format!("[{}0]", "0,".repeat(1 << 20));
+
+    let in_headers = format!(r#"{{"type":"a","data":1,"headers":{{"X-A":{zeros}}}}}"#);
+    let response = publish(&relay, "wrapped", &[], &in_headers).await;
+    assert_eq!(response.status, 400);
+    assert!(response.text().contains("headers: too long"));
+
+    let in_data = format!(r#"{{"type":"a","data":{zeros}}}"#);
+    assert_eq!(
+        lines(&publish(&relay, "wrapped", &[], &in_data).await).len(),
+        1
+    );
+}

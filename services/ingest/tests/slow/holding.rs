@@ -8,12 +8,12 @@ use hooks_testkit::http::{RawConnection, exchange};
 use hooks_testkit::pg::{Cluster, ClusterOptions, StopMode};
 use hooks_testkit::process::Signal;
 use hooks_testkit::relay::{Program, Relay};
-use hooks_testkit::sign::{self, STANDARD_WEBHOOKS_SECRET};
+use hooks_testkit::sign;
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
 #[tokio::test]
-async fn webhook_without_an_id_is_merged_only_with_an_identical_one_directly_before_it() {
+async fn identical_webhooks_without_an_id_are_merged_only_if_consecutive_and_known_to_be_retried() {
     let outage = Outage::prepare("").await;
     outage.begin().await;
 
@@ -29,17 +29,23 @@ async fn webhook_without_an_id_is_merged_only_with_an_identical_one_directly_bef
             ("Authorization".into(), format!("Bearer {SECRET}")),
             ("X-File".into(), file.into()),
         ];
-        outage.reject("files", &headers, state.as_bytes()).await;
+        tokio::join!(
+            outage.reject("alerts", &headers, state.as_bytes()),
+            outage.reject("files", &headers, state.as_bytes()),
+        );
     }
 
-    assert_eq!(counts(&outage.end().await), [4, 0, 0].map(Some));
-    let states = "select string_agg(encode(body, 'escape'), ' ' order by sequence) from events
-        where source = 'files'";
-    outage
-        .relay
-        .db
-        .wait_for(states, "open closed open open")
-        .await;
+    assert_eq!(counts(&outage.end().await), [9, 0, 0].map(Some));
+    for (source, expected) in [
+        ("alerts", "open closed open open"),
+        ("files", "open open closed open open"),
+    ] {
+        let states = format!(
+            "select string_agg(encode(body, 'escape'), ' ' order by sequence) from events
+            where source = '{source}'"
+        );
+        outage.relay.db.wait_for(&states, expected).await;
+    }
 }
 
 #[tokio::test]
@@ -61,31 +67,38 @@ async fn nothing_is_held_if_holding_is_off_and_ingest_recovers_without_traffic()
 }
 
 #[tokio::test]
-async fn webhook_is_dropped_before_its_retry_would_be_missed_or_its_signed_time_is_stale() {
+async fn equal_webhooks_that_arrive_further_apart_than_their_window_stay_two_events() {
     let outage = Outage::prepare("").await;
     outage.begin().await;
 
-    // The source accepts signatures for 300 s.
-    let signed =
-        |id, age| sign::standard_webhooks(STANDARD_WEBHOOKS_SECRET, id, sign::now() - age, b"{}");
-    let stale = signed("stale", 292);
-    let retried = signed("retried", 292);
+    // The window of `brief` is 4 s, and each request waits a second for its 503.
+    outage.reject_github("brief", "ring").await;
+    for id in ["a", "b", "c", "d"] {
+        outage.reject_github("other", id).await;
+    }
+    outage.reject_github("brief", "ring").await;
 
-    tokio::join!(
-        outage.reject("plain", &stale, b"{}"),
-        outage.reject("plain", &retried, b"{}"),
-        outage.reject_github("brief", "half of its window"),
-    );
-    outage.reject("plain", &signed("retried", 0), b"{}").await;
-    outage.wait_for_outcome("expired", 2).await;
+    assert_eq!(counts(&outage.end().await), [6, 0, 0].map(Some));
+    assert_eq!(ids(&outage.relay.db, "brief").await, ["ring", "ring"]);
+}
 
-    assert_eq!(counts(&outage.end().await), [1, 2, 0].map(Some));
-    assert_eq!(
-        ids(&outage.relay.db, "plain").await,
-        ["retried"],
-        "the fresher copy has replaced the first"
-    );
-    assert_eq!(event_count(&outage.relay, "brief").await, 0);
+#[tokio::test]
+async fn reused_one_time_token_neither_replaces_its_held_webhook_nor_becomes_an_event() {
+    let outage = Outage::prepare("").await;
+    outage.begin().await;
+
+    let signed_at = sign::now();
+    for event in ["genuine", "forged"] {
+        let body = mail(signed_at, "token", event);
+        outage
+            .reject("forgetful", &Vec::new(), body.as_bytes())
+            .await;
+    }
+    outage.wait_for_held(1).await;
+    outage.end().await;
+
+    let events = "select string_agg(event_type, ' ') from events where source = 'forgetful'";
+    outage.relay.db.wait_for(events, "genuine").await;
 }
 
 #[tokio::test]

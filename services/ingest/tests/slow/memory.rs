@@ -3,11 +3,11 @@
 
 use crate::support::vectors::{Sample, vectors};
 use crate::support::{
-    SECRET, hub, ingest_with, post, start_ingest, wait_for_body_bytes, wait_for_metric,
+    SECRET, hub, ingest_with, plain, post, start_ingest, wait_for_body_bytes, wait_for_metric,
 };
 use futures_util::future::join_all;
 use hooks_core::config::DEFAULT_BODY_LIMIT;
-use hooks_testkit::http::{RawConnection, exchange, request};
+use hooks_testkit::http::{RawConnection, exchange, get, request};
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until_done};
 use hooks_verify::{Verifier, presets};
@@ -253,6 +253,60 @@ async fn unsigned_uploads_take_no_more_memory_than_the_budget() {
     );
     // A connection that uploads has half a megabyte of buffers.
     assert_grew_less(&relay, before, budget + 40 * MIB, "uploads");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn largest_unsigned_uploads_neither_exhaust_the_default_budget_nor_crowd_out_webhooks() {
+    let relay = start_ingest().await;
+    let address = relay.address(Program::Ingest);
+    let before = relay.ingest().rss_kib();
+
+    // Twice the budget. Half of these stall, and the others must be verified.
+    let body = vec![b'x'; 25 * MIB];
+    let upload = post("plain", &plain("forged", b"another body"), &body);
+    let mut flood = std::pin::pin!(join_all((0..20).map(async |number| {
+        let mut connection = RawConnection::connect(address).await;
+        // The service cuts many of them.
+        let _ = connection.send(&upload[..upload.len() - number % 2]).await;
+        connection
+    })));
+
+    let send_small = async |number: usize| {
+        let headers = plain(&format!("small-{number}"), b"{}");
+        let response = relay.post_signed("plain", &headers, b"{}").await;
+        assert_eq!(response.status, 202, "{}", response.text());
+    };
+    let keep_sending = async {
+        for number in 0.. {
+            send_small(number).await;
+        }
+    };
+    let _stalled = tokio::select! {
+        connections = &mut flood => connections,
+        () = keep_sending => unreachable!("it never ends"),
+    };
+
+    let metrics = get(relay.ingest().admin().await, "/metrics", &[])
+        .await
+        .text();
+    assert!(
+        metrics.contains("no_capacity"),
+        "the budget was full: {metrics}"
+    );
+    assert_grew_less(
+        &relay,
+        before,
+        (256 + 16) * MIB + BESIDE_THE_BUDGET,
+        "flood",
+    );
+
+    let mut genuine = RawConnection::connect(address).await;
+    genuine
+        .send(&post("plain", &plain("large", &body), &body))
+        .await
+        .expect("send");
+    let stored = "select count(*) from events where provider_id = 'large'";
+    relay.db.wait_for(stored, "1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,7 +15,9 @@ const MORE_SOURCES: &str = "
   command: {verifier: {preset: github, interactive: true}, secret: s3cret-of-the-tests}
   files: {verifier: bearer, secret: s3cret-of-the-tests}
   chat-no-window: {verifier: slack, secret: s3cret-of-the-tests, dedupe_window: off}
-  no-retries: {verifier: {preset: slack, duplicates: redelivery}, secret: s3cret-of-the-tests}
+  no-id: {verifier: {preset: slack, interactive_without_id: false}, secret: s3cret-of-the-tests}
+  alerts: {verifier: alertmanager, secret: s3cret-of-the-tests}
+  lab: {verifier: gitlab_signing_token, secret: whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw}
   forgetful: {verifier: mailgun, secret: s3cret-of-the-tests, retention: 1h}
   unique:
     verifier: {type: hmac, signature: ['header:X-Signature'], signed: '{body}', unique_bodies: true}

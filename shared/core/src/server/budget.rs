@@ -17,6 +17,11 @@ use std::sync::Arc;
 /// use. When memory runs short, a greedy sender's bodies are displaced first.
 const SENDER_SHARE: u64 = 4;
 
+/// The largest body that counts as small. Nearly all webhooks are.
+const SMALL_BODY_BYTES: u64 = 256 << 10;
+/// The reserve for small bodies is 1/`RESERVE_SHARE` of the budget.
+const RESERVE_SHARE: u64 = 16;
+
 /// A limit on the memory that bodies take together. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct MemoryBudget(Arc<Mutex<BudgetUsage>>);
@@ -24,8 +29,12 @@ pub struct MemoryBudget(Arc<Mutex<BudgetUsage>>);
 #[derive(Debug, Default)]
 struct BudgetUsage {
     limit: u64,
+    /// See [`MemoryBudget::sparing_small_bodies`].
+    reserve: u64,
     /// Bytes of all bodies, verified or not.
     used: u64,
+    /// Bytes of the small unverified bodies.
+    small_bytes: u64,
     last_id: u64,
     /// Unverified bodies, oldest first.
     unverified: BTreeMap<u64, UnverifiedBody>,
@@ -40,6 +49,16 @@ struct UnverifiedBody {
     bytes: u64,
     sender: Option<IpAddr>,
     displace: AbortHandle,
+}
+
+impl UnverifiedBody {
+    fn is_small(&self) -> bool {
+        self.bytes <= SMALL_BODY_BYTES
+    }
+
+    fn bytes_if_small(&self) -> u64 {
+        if self.is_small() { self.bytes } else { 0 }
+    }
 }
 
 /// The memory reserved for one body. Dropping it releases the memory.
@@ -62,6 +81,15 @@ impl MemoryBudget {
             limit,
             ..BudgetUsage::default()
         })))
+    }
+
+    /// Creates a budget in which large bodies cannot crowd out small ones. As long as the small
+    /// unverified bodies fit into a reserve, they are not displaced, and may exceed `limit` by that
+    /// reserve. Beyond it they get no favour, so that they cannot crowd out large bodies either.
+    pub fn sparing_small_bodies(limit: u64) -> Self {
+        let budget = Self::new(limit);
+        budget.lock().reserve = limit / RESERVE_SHARE;
+        budget
     }
 
     /// Registers a new body. The caller must read it inside an `Abortable` with the returned
@@ -187,7 +215,9 @@ impl BudgetUsage {
     fn grow_to(&mut self, id: u64, total: u64) -> Result<(), OutOfMemory> {
         let body = self.unverified.get_mut(&id).ok_or(OutOfMemory)?;
         let bytes = total.saturating_sub(body.bytes);
+        self.small_bytes -= body.bytes_if_small();
         body.bytes += bytes;
+        self.small_bytes += body.bytes_if_small();
         self.used += bytes;
 
         if let Some(sender) = body.sender {
@@ -217,7 +247,7 @@ impl BudgetUsage {
     /// The id of the greedy sender's oldest unverified body, or else of the oldest of all senders.
     fn next_to_displace(&self) -> Option<u64> {
         self.oldest_of_greedy_sender()
-            .or_else(|| self.unverified.keys().next().copied())
+            .or_else(|| self.displaceable().next().map(|(id, _)| *id))
     }
 
     fn oldest_of_greedy_sender(&self) -> Option<u64> {
@@ -227,10 +257,19 @@ impl BudgetUsage {
         }
 
         let (id, _) = self
-            .unverified
-            .iter()
+            .displaceable()
             .find(|(_, body)| body.sender == Some(sender))?;
         Some(*id)
+    }
+
+    /// The unverified bodies that the reserve doesn't spare, oldest first.
+    fn displaceable(&self) -> impl Iterator<Item = (&u64, &UnverifiedBody)> {
+        let has_large = || self.unverified.values().any(|body| !body.is_small());
+        let has_room = self.used <= self.limit.saturating_add(self.reserve);
+        let spares_small = self.small_bytes < self.reserve && (has_room || has_large());
+
+        let bodies = self.unverified.iter();
+        bodies.filter(move |(_, body)| !(spares_small && body.is_small()))
     }
 
     fn displace(&mut self, id: u64) {
@@ -243,6 +282,7 @@ impl BudgetUsage {
     /// Removes a body from `unverified`, so that it can't be displaced. Its bytes stay in `used`.
     fn remove(&mut self, id: u64) -> Option<UnverifiedBody> {
         let body = self.unverified.remove(&id)?;
+        self.small_bytes -= body.bytes_if_small();
         if let Some(sender) = body.sender
             && let Some(sender_bytes) = self.senders.get_mut(&sender)
         {
@@ -259,6 +299,7 @@ impl BudgetUsage {
 mod tests {
     use super::*;
 
+    const MIB: u64 = 1 << 20;
     const ADA: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1)));
     const BOB: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2)));
 
@@ -349,6 +390,43 @@ mod tests {
 
         assert_eq!(bodies[0].grow_to(1), Ok(()));
         assert_eq!(bodies[1].grow_to(1), Err(OutOfMemory));
+    }
+
+    #[test]
+    fn small_bodies_outlast_newer_large_ones_within_their_reserve() {
+        let budget = MemoryBudget::sparing_small_bodies(16 * MIB);
+        let (small, _) = budget.register(ADA);
+        let (large, _) = budget.register(ADA);
+        let (larger, _) = budget.register(ADA);
+
+        assert_eq!(small.grow_to(1000), Ok(()));
+        assert_eq!(large.grow_to(8 * MIB), Ok(()));
+        assert_eq!(larger.grow_to(12 * MIB), Ok(()));
+
+        assert_eq!(small.grow_to(2000), Ok(()));
+        assert_eq!(large.grow_to(0), Err(OutOfMemory));
+    }
+
+    #[test]
+    fn small_bodies_exceed_a_full_budget_only_by_their_reserve() {
+        let budget = MemoryBudget::sparing_small_bodies(16 * MIB);
+        let _being_verified = budget.reserve(16 * MIB).expect("room");
+
+        let small: Vec<_> = (0..10)
+            .map_while(|_| budget.reserve(MIB / 4).ok())
+            .collect();
+
+        assert_eq!(small.len(), 4);
+        assert_eq!(budget.used(), 17 * MIB);
+    }
+
+    #[test]
+    fn flood_of_small_bodies_does_not_crowd_out_a_large_one() {
+        let budget = MemoryBudget::sparing_small_bodies(16 * MIB);
+        let flood: Vec<_> = (0..64).map(|_| budget.register(None).0).collect();
+        assert!(flood.iter().all(|body| body.grow_to(MIB / 4).is_ok()));
+
+        assert!(budget.reserve(12 * MIB).is_ok());
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! From ingest to the receiver: bytes, outages, filters and replays.
 
 mod bulk_replay;
+mod held_webhooks;
 mod receiver_outage;
 mod unchanged_requests;

@@ -187,7 +187,7 @@ const SERVICES: &[Variable] = &[
     Variable {
         names: &["HOOKS_MAX_BODY_SIZE"],
         read_by: "ingest",
-        default: "`ingest.byte_budget`; `4MiB` in the all-in-one image",
+        default: "`ingest.byte_budget`; in the all-in-one image, what its memory allows",
         meaning: "The largest request body of any source, at least `1MiB`. It lowers a higher \
             `body_size_limit`, which `hooksctl doctor` reports. A value above \
             `ingest.byte_budget` has the effect of that budget.",
