@@ -78,6 +78,7 @@ pub(crate) struct Scheme {
     time_in_body: Option<Selector>,
     unique_bodies: bool,
     is_interactive: bool,
+    is_interactive_without_id: bool,
     event_type: Vec<EventTypeLocation>,
     signed_parts: SignedParts,
     has_secret: bool,
@@ -163,6 +164,7 @@ impl Scheme {
             duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
             is_interactive: fields.flag("interactive", false),
+            is_interactive_without_id: fields.flag("interactive_without_id", false),
             event_type: fields.parsed("event_type", EventTypeLocation::parse),
             signed_parts: SignedParts::default(),
             has_secret: !secrets.is_empty(),
@@ -443,6 +445,8 @@ impl Scheme {
         };
 
         let ids = self.ids(view);
+        let is_interaction =
+            self.is_interactive || (self.is_interactive_without_id && ids.is_empty());
         let provider_id = if ids.is_empty() {
             None
         } else {
@@ -465,7 +469,7 @@ impl Scheme {
             endpoint,
             min_dedupe_window: None,
             duplicate_policy: self.duplicate_policy,
-            is_interaction: self.is_interactive,
+            is_interaction,
             scheme,
         }
     }
