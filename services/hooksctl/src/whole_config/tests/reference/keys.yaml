@@ -253,10 +253,12 @@ sections:
       dedupe_window:
         type: duration
         values: ["off"]
-        default: 24h
+        default: 72h
         read_by: [ingest]
         in_place: true
-        about: How long a repeated request counts as a [duplicate](../concepts/duplicates.md), from `1s` to `72h`.
+        about: >-
+          How long a repeated request counts as a [duplicate](../concepts/duplicates.md), from `1s` to `72h`. For an
+          `Idempotency-Key`, the default is `24h`.
       skew_window:
         type: duration
         default: 5m
@@ -267,7 +269,7 @@ sections:
           default; it does not disable the check.
       body_size_limit:
         type: size
-        default: 1MiB
+        default: 25MiB
         read_by: [ingest]
         in_place: true
         about: Larger requests get 413. If a preset has a limit, too, the larger one applies.
@@ -679,11 +681,11 @@ sections:
       hold_for:
         type: duration
         values: ["off"]
-        default: 1h
+        otherwise: as long as memory allows
         about: >-
           How long ingest [holds a webhook in memory](../guides/failover.md#what-ingest-does-during-an-outage) after its
           503, to store it when the database returns. At least `1s`. If it is too short, an outage loses the webhooks of
-          providers that never retry. If it is too long, old webhooks use the memory that newer ones need.
+          providers that never retry.
 
   - id: subscribe
     title: Subscribe
@@ -937,6 +939,11 @@ sections:
         type: literal_boolean
         default: false
         about: A person waits for the response, as for a chat command. Ingest does not hold such a request in an outage.
+      interactive_without_id:
+        unstable: true
+        type: literal_boolean
+        default: false
+        about: Like `interactive`, but only for requests without an id, such as Slack's slash commands.
       only_if: {type: mapping, about: Locations and their values. This alternative applies only to requests that match.}
       challenge: {type: challenge, many: list, about: The handshakes with which the provider tests the URL.}
       url: {type: url, otherwise: the source's `public_url`, about: The URL that you entered at the provider.}
