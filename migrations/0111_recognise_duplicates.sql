@@ -1,4 +1,4 @@
--- Lets ingest tell two webhooks of one provider apart, although they send the same event (ADR 67).
+-- Lets ingest tell two webhooks of one provider apart, although they send the same event (ADR 63).
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (111, 107);
 

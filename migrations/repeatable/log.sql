@@ -206,7 +206,7 @@ create or replace function hooks_relay.target_without(target bytea, names text)
     )
 $$;
 
--- Whether a request is a new event, although a stored event has its `dedupe_key` (ADR 67). The
+-- Whether a request is a new event, although a stored event has its `dedupe_key` (ADR 63). The
 -- first three arguments describe the stored event, and the others the request. `EventVariant` in
 -- ingest describes the last four.
 --

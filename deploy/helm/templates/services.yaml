@@ -56,11 +56,14 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          {{- /* Ingest stays ready for the first five minutes of an outage, so that it gets the webhooks that it can hold. */}}
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 5
             timeoutSeconds: 3
+            {{- /* A Service without ready pods drops all requests, so ingest couldn't hold the webhooks of a long outage. */}}
+            {{- if eq .name "ingest" }}
+            failureThreshold: 2147483647
+            {{- end }}
           {{- /* Proxies may send requests to a terminating pod for this long. */}}
           lifecycle:
             preStop: {exec: {command: [sleep, {{ quote $pause }}]}}

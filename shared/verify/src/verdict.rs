@@ -60,7 +60,7 @@ pub struct VerifiedEvent {
 }
 
 /// How to tell which of the provider's webhooks has sent a request. Two webhooks can send the same
-/// event, and each has its own receivers (shared/docs/adr/0067-what-makes-another-event.md).
+/// event, and each has its own receivers (shared/docs/adr/0063-what-makes-another-event.md).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Endpoint {
     /// Another URL is another webhook, because a provider retries to the same one.

@@ -1,4 +1,4 @@
-//! What tells two events with one deduplication key apart, for each preset (ADR 67).
+//! What tells two events with one deduplication key apart, for each preset (ADR 63).
 
 use super::presets::preset_settings;
 use super::signing::{NOW, settings_for, signable, signed_request};
