@@ -24,9 +24,10 @@ create table hooks_relay.retention_clock (
 insert into hooks_relay.retention_clock default values;
 
 -- Space that maintenance sets aside while it keeps expired events. On a full disk it empties this
--- table, to have room for copying the events that remain of a day. The `filler` means nothing.
+-- table, to have room for copying the events that remain of a day. The `filler` means nothing. It is
+-- too short for a TOAST table, whose index `truncate` would need space to rebuild.
 create unlogged table hooks_relay.spare_space (
-    filler text not null
+    filler varchar(400) not null
 );
 
 select hooks_relay.lock_for_migration('hooks_relay.last_maintenance');

@@ -232,7 +232,7 @@ mod tests {
             (
                 "state=lost",
                 "state: must be delivered, failed, pending, waiting, retrying, failures, \
-                 cancelled, replaced, undelivered or none",
+                 cancelled, replaced, unreadable, undelivered or none",
             ),
             (
                 "until=soon",

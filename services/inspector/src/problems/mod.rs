@@ -278,10 +278,7 @@ impl Examiner<'_> {
         }
         problems.extend(relay::overdue(&store::maintenance(self.db).await?));
         let retention_facts = store::retention::read(self.db).await?;
-        problems.extend(retention::examine(
-            &retention_facts,
-            self.state.dev.is_some(),
-        ));
+        problems.extend(retention::examine(&retention_facts));
         problems.extend(relay::unknown_sources(
             &store::unknown_sources(self.db).await?,
         ));

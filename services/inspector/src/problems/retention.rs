@@ -12,12 +12,14 @@ use time::Duration;
 
 /// A shorter lag of maintenance's own time keeps too little data to mention.
 const MIN_LAG: Duration = Duration::HOUR;
+/// The advice on kept events names at most this many subscriptions in its command.
+const MAX_RELEASED: usize = 20;
 
-/// Applies all rules. In development, a relay is often stopped for days, so a lag is normal there.
-pub fn examine(facts: &RetentionFacts, is_development: bool) -> Vec<Assessment> {
+/// Applies all rules.
+pub fn examine(facts: &RetentionFacts) -> Vec<Assessment> {
     let drafts = [
         kept_events(facts),
-        lagging_time(facts).filter(|_| !is_development),
+        lagging_time(facts),
         ambiguous_periods(&facts.ambiguous),
     ];
 
@@ -44,7 +46,7 @@ fn kept_events(facts: &RetentionFacts) -> Option<Draft> {
         Some(first) => {
             let names = facts.keepers.iter().map(|keeper| keeper.name.clone());
             let reason = format!("They have not been delivered to {}.", join_names(names));
-            (reason, release_advice(first))
+            (reason, release_advice(first, &facts.keepers))
         }
         None => (
             "The subscriptions that needed them were deleted.".to_owned(),
@@ -58,14 +60,18 @@ fn kept_events(facts: &RetentionFacts) -> Option<Draft> {
     Some(draft.reminder(&alert).alert(alert).advice(advice))
 }
 
-fn release_advice(keeper: &Keeper) -> String {
-    let name = name_or_id(&keeper.name, keeper.id.as_str());
+fn release_advice(first: &Keeper, keepers: &[Keeper]) -> String {
+    let argument = |keeper: &Keeper| name_or_id(&keeper.name, keeper.id.as_str()).to_string();
+    let first = argument(first);
+    let all: Vec<String> = keepers.iter().take(MAX_RELEASED).map(argument).collect();
+    let all = all.join(" ");
+
     format!(
-        "Send them, as the subscription's own problem advises, and the next run of maintenance \
-         deletes them. To do without them, delete the subscription, or cancel all that it hasn't \
-         received with `hooksctl deliveries cancel -s {name} --include-given-up`. To delete only \
-         these events, at once and even on a full disk, run `hooks-push-worker --release {name}` \
-         as the maintenance job."
+        "Each subscription's own problem says how to send them, or how to dismiss unreadable ones. \
+         You can also cancel all of its deliveries, as with `hooksctl deliveries cancel -s {first} \
+         --include-given-up`, or delete it. The next run of maintenance then deletes the events. \
+         To delete only these events, at once and even on a full disk, run `hooks-push-worker \
+         --release {all}` as the maintenance job."
     )
 }
 
@@ -101,12 +107,14 @@ fn ambiguous_periods(settings: &[AmbiguousPeriod]) -> Option<Draft> {
         None => format!("`{}` in hooks.yaml", setting.key),
     }));
 
-    let message = format!(
-        "{} can mean months or minutes. Nothing is deleted by {names}.",
-        counted(settings.len() as i64, "period")
-    );
-    let remedy = "Correct it in hooks.yaml and reload the services, or for a managed or removed \
-                  source with `hooksctl sources update --retention`.";
+    let message = format!("A retention can mean months or minutes. Nothing is deleted by {names}.");
+    let mut remedy = "Correct it in hooks.yaml, and reload the services.".to_owned();
+    if let Some(source) = settings.iter().find_map(|setting| setting.source.as_ref()) {
+        remedy += &format!(
+            " For a source that isn't in that file, use `hooksctl sources update {source} \
+             --retention PERIOD`."
+        );
+    }
     let advice = format!("{}. {remedy}", period::describe_readings(&first.written));
 
     let alert = format!("{message} {remedy}");

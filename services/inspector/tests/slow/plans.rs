@@ -60,6 +60,10 @@ async fn each_statement_on_the_log_reads_one_day() {
             "events::SHOW",
             format!("1000, 'alpha', 1, {today}, {tomorrow}"),
         ),
+        (
+            "managed::COUNT_OLDER",
+            format!("'alpha', {today}, {tomorrow}, 50"),
+        ),
         ("erased::SHOW", format!("'alpha', 1, {today}, {tomorrow}")),
         (
             "stored_body::BODY",

@@ -20,7 +20,7 @@ use tokio_postgres::error::SqlState;
 
 const MIB: i64 = 1024 * 1024;
 /// The minimum amount of unused space for which it is worth locking a partition.
-const MIN_UNUSED_BYTES: i64 = MIB;
+const MIN_UNUSED_BYTES: i64 = MIB / 4;
 /// The maximum size that compaction may copy, which is about what a slow disk manages within the
 /// time limit. The copy also goes to the WAL, and so to every standby.
 const MAX_COPY_BYTES: i64 = 64 * MIB;

@@ -2,7 +2,8 @@
 //! `needed_events()` says which those are.
 
 use super::error::Error;
-use super::expiry::Period;
+use super::expiry::{Expiry, Period, SourceDay};
+use super::partition::Partition;
 use super::progress::MaintenanceRun;
 use super::statements;
 use hooks_core::db::FromRow;
@@ -26,6 +27,52 @@ pub async fn is_any_needed(run: &MaintenanceRun<'_>, periods: &[Period]) -> Resu
         }
     }
     Ok(false)
+}
+
+/// A row of `still_kept.sql`.
+#[derive(FromRow)]
+struct StillKept {
+    source: String,
+    events: i64,
+    bytes: i64,
+    subscription_ids: Vec<SubscriptionId>,
+}
+
+/// Takes the sources out of `expired` that have nothing to delete since an earlier run, and adds
+/// their events to the report. Such days can pile up for years, so all sources share one statement.
+pub async fn count_unchanged(
+    run: &mut MaintenanceRun<'_>,
+    expiry: Expiry<'_>,
+    partition: &Partition,
+    expired: &mut Vec<SourceDay>,
+) -> Result<(), Error> {
+    let (day_start, day_end) = (partition.start(), partition.end());
+    let sources: Vec<&str> = expired
+        .iter()
+        .map(|day| day.source.as_str())
+        .filter(|source| expiry.cutoff(source) >= Some(day_end))
+        .filter(|source| expiry.backlog_cutoff(source) <= Some(day_start))
+        .collect();
+    if sources.is_empty() {
+        return Ok(());
+    }
+
+    let query = query!(statements::STILL_KEPT {
+        sources,
+        day: partition.day,
+        day_start,
+        day_end,
+        released: run.settings.released
+    });
+    for unchanged in run.connection.list::<StillKept>(query).await? {
+        expired.retain(|day| day.source != unchanged.source);
+
+        let kept = &mut run.report.kept;
+        kept.events += unchanged.events;
+        kept.bytes += unchanged.bytes;
+        kept.subscriptions.extend(unchanged.subscription_ids);
+    }
+    Ok(())
 }
 
 /// A row of `measure_kept.sql`.

@@ -33,7 +33,7 @@ pub async fn apply(run: &mut MaintenanceRun<'_>, expiry: Expiry<'_>) -> Result<(
     for partition in partitions {
         run.check_time()?;
         let days = expired.remove(&partition.day).unwrap_or_default();
-        let result = apply_to_partition(run, expiry, partition, &days).await;
+        let result = apply_to_partition(run, expiry, partition, days).await;
         run.tolerate(&partition.name(), result)?;
     }
 
@@ -52,14 +52,21 @@ async fn apply_to_partition(
     run: &mut MaintenanceRun<'_>,
     expiry: Expiry<'_>,
     partition: Partition,
-    expired: &[SourceDay],
+    mut expired: Vec<SourceDay>,
 ) -> Result<(), Error> {
     if partition.pending || !partition.attached {
         // An earlier run was interrupted while it removed this partition: nothing else detaches
         // partitions, and maintenance detaches only expired ones.
-        return remove_partition(run, partition, expired).await;
+        return remove_partition(run, partition, &expired).await;
     }
 
+    let has_expired = !expired.is_empty();
+    kept::count_unchanged(run, expiry, &partition, &mut expired).await?;
+    if has_expired && expired.is_empty() {
+        return Ok(());
+    }
+
+    let expired = expired.as_slice();
     let connection = run.connection;
     let stored = stored_sources(connection, &partition, expired).await?;
 

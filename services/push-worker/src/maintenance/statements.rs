@@ -27,10 +27,10 @@ hooks_core::statements! {
     pub FORGET_USAGE = "delete from hooks_relay.partition_usage where day = $day";
     pub RECORD_VACUUM_TIMEOUT =
         "update hooks_relay.partition_usage set timed_out_at = now() where day = $day";
-    /// Sets 16 MiB aside, unless that has been done. A row is too short to be compressed.
+    /// Sets 16 MiB aside, unless that has been done. 18 rows fill a page.
     pub SET_SPACE_ASIDE =
         "insert into hooks_relay.spare_space (filler)
-         select repeat(' ', 1900) from generate_series(1, 8192)
+         select repeat(' ', 400) from generate_series(1, 18 * 2048)
          where (select pg_relation_size('hooks_relay.spare_space') = 0)";
     /// The name of a partition's primary key, quoted for a statement.
     pub PRIMARY_KEY =
@@ -65,6 +65,7 @@ hooks_core::statements! {
     pub FIND_EXPIRED = include_str!("store/find_expired.sql");
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");
     pub COUNT_DELETABLE = include_str!("store/count_deletable.sql");
+    pub STILL_KEPT = include_str!("store/still_kept.sql");
     pub MEASURE_KEPT = include_str!("store/measure_kept.sql");
     pub RECORD_KEPT =
         "insert into hooks_relay.kept_days (source, day, events, bytes)

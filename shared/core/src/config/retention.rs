@@ -65,7 +65,7 @@ impl Retention {
     }
 
     fn parse_at_least(text: &str, shortest: Duration) -> Result<Self, FieldError> {
-        if text == "forever" {
+        if text.trim().eq_ignore_ascii_case("forever") {
             return Ok(Retention::Forever);
         }
 

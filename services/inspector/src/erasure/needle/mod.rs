@@ -195,6 +195,19 @@ impl Needle {
 
     /// Searches a text, and the values in it that consist of Base64 or are signed tokens.
     fn find_in(&self, text: &str) -> Option<Hit> {
+        let hits = self.runs(text).filter_map(|run| self.find_in_run(run));
+        best(hits, |hit| hit.is_whole)
+    }
+
+    /// Splits binary data, such as a PDF, into the runs of text that are long enough for a match.
+    /// Almost all of it is dropped that way, before the slow steps of decoding and folding.
+    fn runs<'a>(&'a self, text: &'a str) -> impl Iterator<Item = &'a str> {
+        let is_searched = |character| self.loose.iter().any(|text| text.contains(character));
+        text.split(move |c: char| c.is_control() && !c.is_whitespace() && !is_searched(c))
+            .filter(|run| run.len() >= self.min_length)
+    }
+
+    fn find_in_run(&self, text: &str) -> Option<Hit> {
         let in_values = decodings(text).flat_map(|text| {
             [
                 self.find_in_base64(&text),
@@ -227,7 +240,11 @@ impl Needle {
         let hits = values(text)
             .filter(|value| value.len() >= self.min_length)
             .filter_map(decode_base64)
-            .filter_map(|decoded| self.find_in_text(&as_text(&decoded)));
+            .filter_map(|decoded| {
+                let text = as_text(&decoded);
+                let hits = self.runs(&text).filter_map(|run| self.find_in_text(run));
+                best(hits, |hit| hit.is_whole)
+            });
         best(hits, |hit| hit.is_whole)
     }
 

@@ -329,3 +329,24 @@ fn binary_and_broken_bodies_are_unreadable_unless_the_head_has_the_text() {
     );
     assert_eq!(search("ada", &[("X-User", "Ada")], b"\x89PNG\xff"), Whole);
 }
+
+#[test]
+fn text_is_found_inside_binary_data() {
+    let noise: Vec<u8> = (0..=255).cycle().take(4096).collect();
+    let file = |text: &str| [&noise, &b"\0"[..], text.as_bytes(), b"\0", &noise].concat();
+    let envelope = |text: &str| {
+        let encoded = base64::engine::general_purpose::STANDARD.encode(file(text));
+        json!({ "PDFBytes": encoded }).to_string().into_bytes()
+    };
+
+    for (body, expected) in [
+        (file("ada%40example.com"), Whole),
+        (file("bob@example.com"), Unreadable),
+        (envelope("ada@example.com"), Whole),
+        (envelope("nada@example.com"), Partial),
+        (envelope("bob@example.com"), Absent),
+    ] {
+        assert_eq!(search("ada@example.com", &[], &body), expected);
+    }
+    assert_eq!(search("a\u{1}bc", &[], b"x a\x01bc x"), Whole);
+}

@@ -6,9 +6,11 @@ use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
 use hooks_core::sources::SourceRetention;
+use hooks_core::timing::day::Day;
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
 use std::time::Duration;
+use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 
 hooks_core::statements! {
@@ -53,11 +55,19 @@ hooks_core::statements! {
 
     LAST_RETENTION = include_str!("managed_last_retention.sql");
 
-    /// Counts a source's events that are older than `$age_seconds`, up to `$limit`.
+    /// The days on which a source can have events that are older than `$age_seconds`, each with
+    /// the time before which they arrived.
+    OLDER_DAYS =
+        "select day, least(cutoff, (day + 1)::timestamp at time zone 'UTC') as before
+         from hooks_relay.event_days,
+             (select now() - make_interval(secs => $age_seconds) as cutoff) age
+         where source = $name and day <= (cutoff at time zone 'UTC')::date";
+
+    /// Counts a source's events of one day that arrived `$before` a time, up to `$limit`.
     COUNT_OLDER =
         "select count(*) from (
              select from hooks_relay.events
-             where source = $name and received_at < now() - make_interval(secs => $age_seconds)
+             where source = $name and received_at >= $day_start and received_at < $before
              limit $limit) older";
 
     /// Marks a source as deleted. A trigger erases its secrets.
@@ -233,12 +243,25 @@ pub(crate) async fn count_older(
     limit: i64,
 ) -> Result<i64, StoreError> {
     let age_seconds = age.as_secs_f64();
-    let query = query!(COUNT_OLDER {
-        name,
-        age_seconds,
-        limit
-    });
-    Ok(db.value(query).await?)
+
+    let mut count = 0;
+    for row in db.rows(query!(OLDER_DAYS { name, age_seconds })).await? {
+        let day_start = row.get::<_, Day>("day").start();
+        let before: OffsetDateTime = row.get("before");
+        let remaining = limit - count;
+        let query = query!(COUNT_OLDER {
+            name,
+            day_start,
+            before,
+            limit: remaining
+        });
+
+        count += db.value::<i64>(query).await?;
+        if count == limit {
+            break;
+        }
+    }
+    Ok(count)
 }
 
 pub(crate) async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {

@@ -20,4 +20,5 @@ sample as (
 insert into hooks_relay.partition_usage (day, live_bytes, filenode)
 select $day::date, sample.bytes / partition.share, partition.filenode
 from partition, sample
+on conflict (day) do update set live_bytes = excluded.live_bytes
 returning live_bytes

@@ -253,12 +253,10 @@ sections:
       dedupe_window:
         type: duration
         values: ["off"]
-        default: 72h
+        otherwise: "`72h`, or `24h` for an `Idempotency-Key`"
         read_by: [ingest]
         in_place: true
-        about: >-
-          How long a repeated request counts as a [duplicate](../concepts/duplicates.md), from `1s` to `72h`. For an
-          `Idempotency-Key`, the default is `24h`.
+        about: How long a repeated request counts as a [duplicate](../concepts/duplicates.md), from `1s` to `72h`.
       skew_window:
         type: duration
         default: 5m
@@ -365,7 +363,7 @@ sections:
         type: duration
         values: ["off"]
         otherwise: top-level value
-        about: How long a repeated request counts as a duplicate. With `recover` from Stripe, the default is `72h`.
+        about: How long a repeated request counts as a duplicate. With `recover` from Stripe, the default is `72h` whatever the top-level value.
       skew_window:
         type: duration
         otherwise: the scheme's limit, else top-level value
