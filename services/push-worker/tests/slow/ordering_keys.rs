@@ -164,7 +164,7 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
             );
             owner.batch_execute(&age).await.expect("aged");
             owner
-                .execute(&*expire, &[&i64::MAX, &SOURCE, &from, &before, &1_i64])
+                .execute(&*expire, &[&SOURCE, &from, &before, &1_i64, &i64::MAX])
                 .await
                 .expect("expired");
             let undo = "update deliveries set received_at = (select min(received_at) from events)
