@@ -35,19 +35,11 @@ async fn create_long_log(app: &TestApp) {
         .await;
 }
 
-#[tokio::test]
-async fn each_statement_on_the_log_reads_one_day() {
-    let app = TestApp::open().await;
-    create_long_log(&app).await;
-    let client = app.db.client().await;
-    client
-        .batch_execute("set plan_cache_mode = force_custom_plan")
-        .await
-        .expect("set");
-
+/// The name of each statement on the log, with arguments for it.
+fn calls() -> Vec<(&'static str, String)> {
     let today = "date_trunc('day', now() at time zone 'UTC') at time zone 'UTC'";
     let tomorrow = format!("({today} + interval '1 day')");
-    let calls = [
+    vec![
         (
             "events::LIST",
             format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50"),
@@ -102,7 +94,20 @@ async fn each_statement_on_the_log_reads_one_day() {
             "index::PAGE",
             format!("1000, 'alpha', 1, {today}, {tomorrow}, 50"),
         ),
-    ];
+    ]
+}
+
+#[tokio::test]
+async fn each_statement_on_the_log_reads_one_day() {
+    let app = TestApp::open().await;
+    create_long_log(&app).await;
+    let client = app.db.client().await;
+    client
+        .batch_execute("set plan_cache_mode = force_custom_plan")
+        .await
+        .expect("set");
+
+    let calls = calls();
 
     // The push-worker's growth test checks the plans of operators' actions.
     let log_statements: Vec<_> = statements()
