@@ -2,9 +2,8 @@
 //! the configuration.
 
 use crate::SummaryFields;
-use crate::config::scheme_tree::override_keys;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -32,6 +31,20 @@ static ENTRIES: LazyLock<BTreeMap<String, PresetEntry>> = LazyLock::new(|| {
     complete_aliases(&mut entries);
     entries
 });
+
+/// Applies the keys next to `preset` to the preset's table. Nested tables (`timestamp`, `key`,
+/// `ack`) are merged key by key. `null` removes a key.
+pub(crate) fn override_keys(base: &mut Map<String, Value>, overrides: &Map<String, Value>) {
+    for (key, value) in overrides.iter().filter(|(key, _)| *key != "preset") {
+        match (base.get_mut(key), value) {
+            (_, Value::Null) => drop(base.remove(key)),
+            (Some(Value::Object(inner)), Value::Object(more)) if key != "only_if" => {
+                inner.extend(more.clone())
+            }
+            _ => drop(base.insert(key.clone(), value.clone())),
+        }
+    }
+}
 
 /// Gives each alias the scheme of its target, with the alias's own keys applied.
 fn complete_aliases(entries: &mut BTreeMap<String, PresetEntry>) {

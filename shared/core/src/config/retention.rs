@@ -1,7 +1,7 @@
 //! The settings that say how long data is kept.
 
-use super::source::variable_name;
 use super::table::ConfigTable;
+use super::values::variable_name;
 use crate::FieldError;
 use crate::timing::period;
 use std::time::Duration;

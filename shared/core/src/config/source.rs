@@ -3,6 +3,7 @@
 use super::recover::{RecoverSettings, RecoveryProvider};
 use super::retention::{Retention, RetentionSetting};
 use super::table::ConfigTable;
+use super::values::variable_name;
 use crate::{FieldError, Secret};
 use serde_json::Value;
 use std::path::Path;
@@ -412,13 +413,6 @@ fn secret_names(table: &ConfigTable<'_>) -> Vec<String> {
         return secrets.iter().filter_map(variable_name).collect();
     }
     Vec::new()
-}
-
-/// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.
-pub(super) fn variable_name(value: &Value) -> Option<String> {
-    let reference = value.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
-    let (name, _default) = reference.split_once(":-").unwrap_or((reference, ""));
-    Some(name.to_owned())
 }
 
 fn methods(table: &ConfigTable<'_>, verifier: &Value) -> Vec<String> {

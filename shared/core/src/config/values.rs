@@ -1,6 +1,7 @@
 //! Parses sizes and references to environment variables.
 
 use crate::FieldError;
+use serde_json::Value;
 
 /// Looks up an environment variable. Tests pass their own function.
 pub type Env<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -100,6 +101,13 @@ pub fn absolute_url(text: &str) -> Result<String, FieldError> {
     }
 
     Ok(text.trim_end_matches('/').to_owned())
+}
+
+/// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.
+pub(super) fn variable_name(value: &Value) -> Option<String> {
+    let reference = value.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
+    let (name, _default) = reference.split_once(":-").unwrap_or((reference, ""));
+    Some(name.to_owned())
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 use super::fields::{Fields, ValidationReport};
 use super::scheme_type::{PUBLISH, SchemeType};
 use crate::SettingsError;
-use crate::presets;
+use crate::presets::{self, override_keys};
 use serde_json::{Map, Value};
 
 /// The maximum nesting depth of combinations.
@@ -186,20 +186,6 @@ fn resolve_table(map: &Map<String, Value>, path: &str) -> Result<SchemeTree<Tabl
         override_keys(&mut table.map, map);
     }
     Ok(tree)
-}
-
-/// Applies the keys next to `preset` to the preset's table. Nested tables (`timestamp`, `key`,
-/// `ack`) are merged key by key. `null` removes a key.
-pub(crate) fn override_keys(base: &mut Map<String, Value>, overrides: &Map<String, Value>) {
-    for (key, value) in overrides.iter().filter(|(key, _)| *key != "preset") {
-        match (base.get_mut(key), value) {
-            (_, Value::Null) => drop(base.remove(key)),
-            (Some(Value::Object(inner)), Value::Object(more)) if key != "only_if" => {
-                inner.extend(more.clone())
-            }
-            _ => drop(base.insert(key.clone(), value.clone())),
-        }
-    }
 }
 
 /// Resolves `{combine: all|any, of: […]}`.

@@ -283,7 +283,7 @@ fn with_options(settings: &VerifierSettings, options: Value) -> Option<VerifierS
     };
 
     let changed_tables = tables.into_iter().map(|mut table| {
-        scheme_tree::override_keys(&mut table.map, options.as_object()?);
+        crate::presets::override_keys(&mut table.map, options.as_object()?);
         Some(Value::Object(table.map))
     });
     Some(VerifierSettings {

@@ -94,7 +94,7 @@ fn with_overrides(verifier: &Value, keys: Map<String, Value>) -> Value {
         other => return other.clone(),
     };
 
-    scheme_tree::override_keys(&mut table, &keys);
+    crate::presets::override_keys(&mut table, &keys);
     Value::Object(table)
 }
 

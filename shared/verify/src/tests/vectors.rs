@@ -2,7 +2,7 @@
 //! ones.
 
 use crate::ExposeSecret as _;
-use crate::config::scheme_tree::override_keys;
+use crate::presets::override_keys;
 use crate::request::recorded::RecordedRequest;
 use crate::{ChallengeResponse, CompiledVerifier, SettingsError, Verdict, Verifier};
 use serde::Deserialize;

@@ -9,6 +9,7 @@ use crate::repository::{migrations, read};
 pub async fn check(db: &TestDb) -> Findings {
     let files = migrations::all();
     let sql: String = files.iter().map(|file| file.sql.as_str()).collect();
+    let sql = sql.replace("create unlogged table", "create table");
     let common_columns = common_columns(&read("migrations/README.md"));
 
     // `hooksctl migrate` creates the two excluded tables itself, and the README describes them.
