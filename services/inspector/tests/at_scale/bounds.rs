@@ -88,6 +88,9 @@ const NOT_WALKED: &[&str] = &[
     // The scan before an erasure reads the whole log on purpose. slow/plans.rs checks the plan
     // of each step.
     "store::CONTENTS",
+    // Used only when a managed source gets a shorter retention, and stops at 100,000 events.
+    // slow/plans.rs checks its plan.
+    "managed::COUNT_OLDER",
     // An erasure reads and changes the rows of one block at a time, by their primary key.
     "index::BLOCK_PARTS",
     "index::REPLACE",

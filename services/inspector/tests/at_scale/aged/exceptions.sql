@@ -27,7 +27,7 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     -- These concern all sources, and make one or two look-ups for each.
     ('ingest/store::(ENSURE_HEADS|REMEMBER_SOURCES)', 6 * sources),
     ('inspector/(index::BEHIND|samples::(FIRST|TAKE)|sources::FIRST_DAYS)', 7 * sources),
-    ('push-worker/statements::EXPIRED_DAYS', 4 * sources),
+    ('push-worker/statements::(EXPIRED_DAYS|DAY_IS_NEEDED)', 4 * sources),
     -- Lists and searches of all sources make a look-up for each one with events on that day.
     ('inspector/(events::(LIST|RANGES)|index::(INDEXED|READ)|sources::YOUNG)', sources),
     -- These read all subscriptions, cursors or heads in one pass. A look-up for each would exceed
@@ -39,8 +39,10 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
         subscriptions / 8),
     -- The plan of a bulk retry counts the deliveries that it would change.
     ('inspector/statements::PLAN_RETRY', waiting / 30),
-    -- Reads the index of pending deliveries, once before a partition is dropped.
-    ('push-worker/statements::OPEN_DELIVERIES', waiting / 100),
+    -- Each of the dead receiver's two days has half of the waiting deliveries. Maintenance measures
+    -- the events of such a day once, and then counts the index entries of their deliveries.
+    ('push-worker/statements::MEASURE_KEPT', waiting / 80),
+    ('push-worker/statements::STILL_KEPT', waiting / 200),
     -- These read the list of partitions. The first event of a source's day reads the days of that
     -- source.
     ('(statements::(DAYS_AHEAD|PARTITIONS)|inspector/store::RETURNING_DAY|ingest/store::APPEND)',
