@@ -19,7 +19,9 @@ create view fixture.loops (pattern, calls) as select e.* from fixture.size, late
     -- Maintenance checks whether each partition is empty, and whether push still needs each
     -- thousand expired events.
     ('push-worker/statements::SOURCES_OF_DAY', days),
-    ('push-worker/statements::FIND_EXPIRED', waiting / 1000)
+    ('push-worker/statements::FIND_EXPIRED', waiting / 1000),
+    -- The first run measures each past day. Later runs don't repeat that.
+    ('push-worker/statements::MEASURE_USAGE', days)
 ) e;
 
 -- Statements that use more buffers per call in a larger database.
