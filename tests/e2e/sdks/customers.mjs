@@ -9,7 +9,7 @@ import { hooksctl, post, sql, subscribe, urls } from "../kit/relay.mjs";
 import { until } from "../kit/until.mjs";
 
 const CUSTOMERS = 8;
-const presets = JSON.parse(readFileSync("../../../shared/verify/src/presets.json", "utf8"));
+const presets = JSON.parse(readFileSync("../../../shared/libs/verify/src/presets.json", "utf8"));
 
 async function checkout(customer) {
   const objects = {

@@ -1,4 +1,4 @@
-//! A parsed search, together with the terms to look up in the index for it. `shared/filter` defines
+//! A parsed search, together with the terms to look up in the index for it. `shared/libs/filter` defines
 //! the syntax, in which a *bare value* is one without a field, such as `cus_123`.
 
 use super::postings::Term;

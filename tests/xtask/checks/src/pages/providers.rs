@@ -11,7 +11,7 @@ use hooks_verify::{
 use std::collections::BTreeMap;
 
 const GENERATED: &str =
-    "<!-- `cargo generate` writes this file from shared/verify/src/presets.json. -->";
+    "<!-- `cargo generate` writes this file from shared/libs/verify/src/presets.json. -->";
 /// The line length of the other documents.
 const WIDTH: usize = 120;
 

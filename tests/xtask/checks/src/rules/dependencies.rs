@@ -165,8 +165,8 @@ mod tests {
     fn forbidden_dependencies_are_found() {
         let never = [
             ("shared/core", "services/ingest/api"),
-            ("shared/verify", "shared/core"),
-            ("shared/filter", "shared/verify"),
+            ("shared/libs/verify", "shared/core"),
+            ("shared/libs/filter", "shared/libs/verify"),
             ("services/ingest", "shared/another"),
             ("services/hooksctl", "services/subscribe"),
             ("services/push-worker", "services/inspector"),
@@ -178,7 +178,7 @@ mod tests {
 
         let only_for_tests = [
             ("services/ingest", "tests/kit"),
-            ("services/ingest", "services/push-worker/http1"),
+            ("services/ingest", "shared/libs/http1"),
             ("services/subscribe/api", "services/push-worker/api"),
             ("services/push-worker", "services/inspector/domain"),
         ];

@@ -7,7 +7,7 @@ const BEGIN: &str = "<!-- presets: begin -->\n";
 const END: &str = "<!-- presets: end -->";
 const FILE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../docs/reference/verifiers.md"
+    "/../../docs/reference/verifiers.md"
 );
 
 fn table() -> String {

@@ -140,7 +140,7 @@ mod tests {
     use sha2::{Digest as _, Sha256};
 
     /// The leaf and the intermediate that Apple used in 2025, from the tests of its library.
-    const REAL_CHAIN: &[u8] = include_bytes!("../../../../tests/vectors/app_store_chain.pem");
+    const REAL_CHAIN: &[u8] = include_bytes!("../../../../../tests/vectors/app_store_chain.pem");
     /// 1 November 2025.
     const WHILE_VALID: Duration = Duration::from_secs(1_761_962_975);
 

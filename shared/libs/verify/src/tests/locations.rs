@@ -5,7 +5,7 @@ use crate::{Locations, presets};
 use serde_json::json;
 use std::collections::BTreeMap;
 
-const EXPECTED: &str = include_str!("../../../../tests/vectors/preset_locations.json");
+const EXPECTED: &str = include_str!("../../../../../tests/vectors/preset_locations.json");
 
 #[test]
 fn every_preset_keeps_its_masked_locations() {

@@ -8,7 +8,7 @@ use crate::{Verifier, preset, presets};
 use ring::rand::SystemRandom;
 use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 
-const RSA_KEY: &[u8] = include_bytes!("../../../../../tests/vectors/signing_key.der");
+const RSA_KEY: &[u8] = include_bytes!("../../../../../../tests/vectors/signing_key.der");
 
 /// An event with an empty body, which PayPal has signed for this webhook.
 fn paypal_request(webhook_id: &str) -> OwnedRequest {

@@ -31,7 +31,7 @@ struct ReleasedVerifier {
 }
 
 fn released() -> Released {
-    let text = include_str!("../../../../tests/vectors/released_schemes.json");
+    let text = include_str!("../../../../../tests/vectors/released_schemes.json");
     serde_json::from_str(text).unwrap()
 }
 

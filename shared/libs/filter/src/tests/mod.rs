@@ -8,7 +8,7 @@ mod short;
 
 use crate::{Document, DocumentIndex, Filter};
 
-const VECTORS: &str = include_str!("../../../../tests/vectors/filters.json");
+const VECTORS: &str = include_str!("../../../../../tests/vectors/filters.json");
 
 fn matches(document: &str, filter: &str) -> bool {
     let document = Document::json(document.to_owned()).expect("valid JSON");

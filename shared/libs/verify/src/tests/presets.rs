@@ -84,7 +84,7 @@ struct ReadCase {
 
 static EXPECTED: LazyLock<Expected> = LazyLock::new(|| {
     serde_json::from_str(include_str!(
-        "../../../../tests/vectors/preset_expectations.json"
+        "../../../../../tests/vectors/preset_expectations.json"
     ))
     .unwrap()
 });
