@@ -122,7 +122,7 @@ fn main() -> ExitCode {
 #[tokio::main]
 async fn run_parent() -> ExitCode {
     hooks_core::net::https::install_tls_provider();
-    hooks_core::telemetry::logging::start_at("hooksctl", log::LevelFilter::Warn);
+    hooks_core::service::logging::start("hooksctl", log::LevelFilter::Warn);
 
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,

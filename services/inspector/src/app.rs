@@ -14,10 +14,10 @@ use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
+use hooks_core::service::admin::healthz;
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::restarting;
-use hooks_core::telemetry::admin::healthz;
 use hooks_core::{Clock, ExposeSecret as _};
 use hooks_http1::destination::{Resolver, SystemResolver};
 use hooks_inspector_api::dev::DevSettings;
@@ -104,9 +104,9 @@ pub fn build(
     addresses: &Addresses,
     dependencies: Dependencies,
 ) -> Result<Running, StartError> {
-    let target = DatabaseTarget::primary(&config)?;
-    let listen_target = DatabaseTarget::for_listening(&config)?;
-    let standby_target = DatabaseTarget::standby(&config)?;
+    let target = config.primary_target()?;
+    let listen_target = config.listen_target()?;
+    let standby_target = config.standby_target()?;
     let policy = config.push.policy.clone();
     let keyring = match dependencies.keyring {
         Some(keyring) => Some(keyring),
@@ -272,7 +272,7 @@ fn serve(
 ) -> std::io::Result<Server> {
     let state = web::Data::new(state);
     let options = ServerOptions::public(
-        &runtime.metrics,
+        runtime.port_metrics(),
         UNAUTHENTICATED_BYTES,
         &state.config.trusted_proxies,
     );
@@ -328,9 +328,9 @@ impl service::RunningService for Running {
     type Config = InspectorConfig;
 
     fn check(config: &InspectorConfig) -> Result<(), StartError> {
-        DatabaseTarget::primary(config)?;
-        DatabaseTarget::for_listening(config)?;
-        DatabaseTarget::standby(config)?;
+        config.primary_target()?;
+        config.listen_target()?;
+        config.standby_target()?;
         Ok(())
     }
 

@@ -47,10 +47,10 @@ use hooks_core::db::{
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::{Server, ServerOptions};
+use hooks_core::service::admin;
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::restarting;
-use hooks_core::telemetry::admin;
 use hooks_core::telemetry::spans::Spans;
 use hooks_core::{ExposeSecret as _, FieldError};
 use hooks_http1::DnsCache;
@@ -98,8 +98,8 @@ impl service::RunningService for Running {
     const TASKS: &[service::OneOffTask] = maintenance::JOBS;
 
     fn check(config: &PushConfig) -> Result<(), StartError> {
-        DatabaseTarget::primary(config)?;
-        DatabaseTarget::for_listening(config)?;
+        config.primary_target()?;
+        config.listen_target()?;
         maintenance::target(config)?;
         HttpSender::new(&config.push)?;
         check_declared(config)
@@ -164,7 +164,7 @@ pub async fn build(
     addresses: &Addresses,
     dependencies: Dependencies,
 ) -> Result<Running, StartError> {
-    let target = DatabaseTarget::primary(&config)?;
+    let target = config.primary_target()?;
     check_declared(&config)?;
     let worker_config = WorkerConfig::new(&config, &*dependencies.wrap_sender)?;
     let worker_config = watch::Sender::new(Arc::new(worker_config));
@@ -522,7 +522,7 @@ fn start_listening(
     sources: LiveSources,
     shutdown: CancellationToken,
 ) -> Result<ListenState, StartError> {
-    let Some(target) = DatabaseTarget::for_listening(config)? else {
+    let Some(target) = config.listen_target()? else {
         return Ok(ListenState::default());
     };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");

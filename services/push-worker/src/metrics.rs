@@ -92,7 +92,7 @@ impl EncodeMetric for OptionalGauge {
     }
 }
 
-impl hooks_core::telemetry::admin::AddSample for OptionalGauge {
+impl hooks_core::metrics::AddSample for OptionalGauge {
     fn add_sample(&self) {
         self.set(Some(0));
     }
@@ -137,7 +137,7 @@ impl EncodeMetric for SubscriptionCounter {
     }
 }
 
-impl hooks_core::telemetry::admin::AddSample for SubscriptionCounter {
+impl hooks_core::metrics::AddSample for SubscriptionCounter {
     fn add_sample(&self) {
         self.add("", 0);
     }

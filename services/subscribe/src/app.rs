@@ -11,7 +11,7 @@ use crate::store::Database;
 use crate::watchers::{TokenUse, publish_listeners, watch_memory, watch_stalls, watch_tokens};
 use crate::{openapi, rules};
 use actix_web::{App, middleware, web};
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, Standby, pool};
+use hooks_core::db::{ConnectionOptions, Standby, pool};
 use hooks_core::event::body_memory::DownloadMemory;
 use hooks_core::server::{OnConnect, Server, ServerOptions};
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
@@ -115,7 +115,7 @@ pub async fn build(
         ..
     } = &runtime;
 
-    let standby = DatabaseTarget::standby(&config)?.map(|target| {
+    let standby = config.standby_target()?.map(|target| {
         Standby::new(&target, options, pool_size, pool.clone())
             .watched(readiness, metrics, shutdown)
     });
@@ -250,8 +250,8 @@ fn hub_settings(config: &SubscribeConfig, ring_idle: Duration) -> Result<HubSett
         ring_bytes: config.subscribe.ring_bytes,
         ring_idle,
         backfill_reads: backfill_reads(config),
-        target: DatabaseTarget::primary(config)?,
-        listen_target: DatabaseTarget::for_listening(config)?,
+        target: config.primary_target()?,
+        listen_target: config.listen_target()?,
     })
 }
 
@@ -278,7 +278,7 @@ fn serve(
         // Detects a disconnected client at once instead of at the second keepalive.
         allows_half_closed: false,
         ..ServerOptions::public(
-            &runtime.metrics,
+            runtime.port_metrics(),
             UNAUTHENTICATED_BYTES,
             &config.trusted_proxies,
         )
@@ -300,7 +300,7 @@ impl service::RunningService for Running {
     type Config = SubscribeConfig;
 
     fn check(config: &SubscribeConfig) -> Result<(), StartError> {
-        DatabaseTarget::standby(config)?;
+        config.standby_target()?;
         hub_settings(config, Duration::ZERO).map(drop)
     }
 

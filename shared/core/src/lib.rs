@@ -4,6 +4,7 @@ pub mod api;
 pub mod config;
 pub mod db;
 pub mod event;
+pub mod metrics;
 pub mod net;
 pub mod secrets;
 pub mod server;

@@ -224,7 +224,7 @@ impl Signing {
         let signature = self.signer.sign(&message).map_err(|error| {
             CommandError::failed(format!("the event cannot be signed: {error}"))
         })?;
-        request.apply_signature(target.url(), signature);
+        hooks_outgoing::apply_signature(request, target.url(), signature);
         Ok(())
     }
 }

@@ -4,7 +4,7 @@
 use super::console::Console;
 use super::lines::{self, Outcome};
 use crate::output::{hooksctl, printable};
-use hooks_core::telemetry::logging::target;
+use hooks_core::service::logging::target;
 use hooks_inspector_api::push::{DISABLED_BY_WORKER, describe_state_reason};
 use serde::Deserialize;
 use serde_json::{Map, Value};

@@ -21,16 +21,15 @@ use crate::writer::{WriterPool, WriterSettings};
 use crate::{publish, recover, webhook};
 use actix_web::{App, Responder, web};
 use hooks_core::config;
-use hooks_core::db::DatabaseTarget;
 use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::server::budget::MemoryBudget;
 use hooks_core::server::{OnMalformed, Server, ServerOptions};
+use hooks_core::service::admin;
 use hooks_core::service::dev::is_development;
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::tasks::EssentialTasks;
-use hooks_core::telemetry::admin;
 use hooks_core::telemetry::spans::Spans;
 use hooks_ingest_api::store_problems::StoreProblem;
 use log::Level;
@@ -137,7 +136,7 @@ pub async fn build(
     let max_body_size = config
         .ingest
         .max_body_size(&|name| std::env::var(name).ok())?;
-    let target = DatabaseTarget::primary(&config)?;
+    let target = config.primary_target()?;
 
     let connections = Connections::new(&target, &config.ingest);
     let pool = connections.general;
@@ -171,7 +170,7 @@ pub async fn build(
     };
     let (writers, writer_task) = WriterTask::spawn(writer_settings, &runtime.essential);
 
-    let direct = DatabaseTarget::for_listening(&config)?.unwrap_or(target);
+    let direct = config.listen_target()?.unwrap_or(target);
     let reporter = OutageReporter {
         outages: outages.clone(),
         readiness: runtime.readiness.clone(),
@@ -286,7 +285,11 @@ fn serve(
     let options = ServerOptions {
         on_malformed: Some(on_malformed),
         drain_seconds: DRAIN_SECONDS,
-        ..ServerOptions::public(&runtime.metrics, unverified_bytes, &data.trusted_proxies)
+        ..ServerOptions::public(
+            runtime.port_metrics(),
+            unverified_bytes,
+            &data.trusted_proxies,
+        )
     };
 
     Server::start(listener, options, move || {
@@ -334,8 +337,8 @@ impl service::RunningService for Running {
 
     fn check(config: &IngestConfig) -> Result<(), StartError> {
         sources::check(config)?;
-        DatabaseTarget::primary(config)?;
-        DatabaseTarget::for_listening(config)?;
+        config.primary_target()?;
+        config.listen_target()?;
         Ok(())
     }
 

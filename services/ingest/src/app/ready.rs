@@ -6,7 +6,7 @@ use crate::store::partitions;
 use hooks_core::db::{Pool, StoreError};
 use hooks_core::secrets::key_check::SECRET_KEYS;
 use hooks_core::tasks::restarting;
-use hooks_core::telemetry::admin::Readiness;
+use hooks_core::telemetry::readiness::Readiness;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

@@ -11,7 +11,7 @@ use crate::writer::{EventOrigin, StoreOutcome, WriterPool};
 use actix_web::HttpRequest;
 use hooks_core::server;
 use hooks_core::server::budget::{MemoryBudget, Reservation};
-use hooks_core::telemetry::logging::target;
+use hooks_core::service::logging::target;
 use hooks_core::telemetry::spans::Spans;
 use hooks_core::timing::clock::Clock;
 use hooks_ingest_api::config::IngestSettings;

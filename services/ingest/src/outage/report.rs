@@ -11,7 +11,7 @@ use hooks_core::db::{self, Connection, ConnectionOptions, DatabaseTarget, Pool, 
 use hooks_core::event::ids;
 use hooks_core::query;
 use hooks_core::tasks::restarting;
-use hooks_core::telemetry::admin::Readiness;
+use hooks_core::telemetry::readiness::Readiness;
 use hooks_ingest_api::store_problems::StoreProblem;
 use std::time::Duration;
 use tokio::task::JoinHandle;

@@ -1,13 +1,14 @@
 //! Builds the request to a receiver: [`Draft::new`], then [`Draft::transform`] if there is a
 //! script, then [`Draft::finish`].
 
+use crate::forwarded::forwarded_headers;
 use crate::overrides::is_override_header;
 use crate::plan::{CREDENTIAL_HEADERS, OutgoingEvent, RequestPlan, SendReason, is_among};
 use crate::script::{Outcome, Runner, ScriptInput, ScriptRun, TransformedRequest};
 use crate::signing::{Signing, hooks_signature};
 use crate::sub_path::{SubPath, UnsafePath};
 use hooks_core::net::hops::{HOPS, hops};
-use hooks_http1::{Request, forwarded_headers, request_target};
+use hooks_http1::{Request, request_target};
 use hooks_verify::{ExposeSecret as _, Header, Message, SignError};
 use std::borrow::Cow;
 use std::time::Duration;
@@ -354,7 +355,7 @@ fn sign_event(
         now,
     };
     let changes = signing.changes(message)?;
-    request.apply_signature(url, changes);
+    crate::signing::apply_signature(request, url, changes);
     Ok(())
 }
 

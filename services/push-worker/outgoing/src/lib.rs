@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod draft;
+mod forwarded;
 pub mod handler_error;
 mod overrides;
 mod plan;
@@ -10,6 +11,7 @@ mod signing;
 mod sub_path;
 
 pub use draft::{Draft, FinishError, Script, USER_AGENT};
+pub use forwarded::forwarded_headers;
 pub use plan::{OutgoingEvent, RequestPlan, SendReason};
-pub use signing::{Signing, hooks_signature};
+pub use signing::{Signing, apply_signature, hooks_signature};
 pub use sub_path::UnsafePath;

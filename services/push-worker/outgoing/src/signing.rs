@@ -1,7 +1,7 @@
 //! Signs requests to receivers. Every attempt has new signatures.
 
 use hmac::{Hmac, KeyInit, Mac};
-use hooks_http1::Request;
+use hooks_http1::{Request, request_target};
 use hooks_verify::{
     ExposeSecret as _, Message, Secret, SettingsError, SignError, Signer, SigningChanges,
 };
@@ -70,11 +70,11 @@ impl Signing {
             now,
         };
         let changes = self.changes(message)?;
-        request.apply_signature(url, changes);
+        apply_signature(request, url, changes);
         Ok(())
     }
 
-    /// The changes that sign a message, for [`Request::apply_signature`].
+    /// The changes that sign a message, for [`apply_signature`].
     pub(crate) fn changes(&self, message: Message<'_>) -> Result<SigningChanges, SignError> {
         match self {
             Self::StandardWebhooks(signer) => {
@@ -123,6 +123,55 @@ fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
 
     mac.update(message);
     mac.finalize().into_bytes().to_vec()
+}
+
+/// Makes the changes that a signer has returned. Removes the headers named in `replaces`, sets
+/// `headers`, adds the `defaults` that are missing, and sets the `query` parameters and the
+/// `body`. `url` is the destination, from which the target is rebuilt if the query changes.
+pub fn apply_signature(request: &mut Request, url: &Url, changes: SigningChanges) {
+    let SigningChanges {
+        headers,
+        defaults,
+        query,
+        body,
+        replaces,
+    } = changes;
+
+    for name in replaces.iter().chain(headers.iter().map(|(name, _)| name)) {
+        request.remove(name);
+    }
+
+    for (name, value) in &headers {
+        request.add(name, value);
+    }
+    for (name, value) in &defaults {
+        if !request.has(name) {
+            request.add(name, value);
+        }
+    }
+
+    if !query.is_empty() {
+        request.target = target_with(url, &query);
+    }
+    if let Some(body) = body {
+        request.body = body.into();
+    }
+}
+
+/// The [`request_target`] of a URL in which `parameters` replace those of the same name.
+fn target_with(url: &Url, parameters: &[(String, String)]) -> String {
+    let other_parameters: Vec<(String, String)> = url
+        .query_pairs()
+        .filter(|(name, _)| !parameters.iter().any(|(new_name, _)| new_name == name))
+        .map(|(name, value)| (name.into_owned(), value.into_owned()))
+        .collect();
+
+    let mut new_url = url.clone();
+    new_url
+        .query_pairs_mut()
+        .clear()
+        .extend_pairs(other_parameters.iter().chain(parameters));
+    request_target(&new_url)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use crate::store::{self, LeaseTerms, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::{ReadyWork, WorkList};
 use hooks_core::db::{self, Connection, FailureKind, ReconnectingConnection, StoreError};
-use hooks_core::telemetry::admin::Readiness;
+use hooks_core::telemetry::readiness::Readiness;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -5,7 +5,7 @@
 use crate::metrics::{LaggingLabels, Metrics, SubscriptionLabel};
 use crate::store::{self, FailingSubscription, Lag, LastMaintenance};
 use hooks_core::db::{self, Pool};
-use hooks_core::telemetry::admin::Readiness;
+use hooks_core::telemetry::readiness::Readiness;
 use std::time::Duration;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;

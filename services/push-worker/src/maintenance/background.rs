@@ -10,7 +10,7 @@ use crate::config::PushConfig;
 use hooks_core::db::DatabaseTarget;
 use hooks_core::service::StartError;
 use hooks_core::tasks::restarting;
-use hooks_core::telemetry::admin::Readiness;
+use hooks_core::telemetry::readiness::Readiness;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -148,7 +148,7 @@ fn publish_result(
 /// If the URL is invalid.
 pub fn target(config: &PushConfig) -> Result<DatabaseTarget, StartError> {
     let Some(url) = &config.maintenance_url else {
-        return Ok(DatabaseTarget::primary(config)?);
+        return Ok(config.primary_target()?);
     };
     Ok(DatabaseTarget::parse(url)
         .map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?)

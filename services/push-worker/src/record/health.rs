@@ -13,7 +13,7 @@ use crate::work::list::WorkList;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, Pool, StoreError, notify_or_log};
 use hooks_core::event::delivery::{FailureReason, SubscriptionId};
-use hooks_core::telemetry::logging::target;
+use hooks_core::service::logging::target;
 use hooks_http1::destination::origin;
 use hooks_push_api::{ErrorKind, Outcome, reschedule};
 use serde_json::{Value, json};

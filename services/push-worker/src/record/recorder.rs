@@ -19,7 +19,7 @@ use crate::work::identity::WorkerIdentity;
 use crate::work::list::WorkList;
 use hooks_core::db::{Connection, FailureKind, ReconnectingConnection, StoreError, failure_kind};
 use hooks_core::event::delivery::{FailureReason, SubscriptionId};
-use hooks_core::telemetry::admin::Readiness;
+use hooks_core::telemetry::readiness::Readiness;
 use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_push_api::Outcome;
 use std::collections::{HashMap, HashSet};

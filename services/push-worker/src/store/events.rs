@@ -40,7 +40,7 @@ pub async fn fetch_events(
     let mut rows = Vec::new();
     for (day, events) in by_day {
         let ranges = EventRanges::new(&Vec::from_iter(events));
-        let statement = connection.statement_for_day(FETCH_EVENTS, day).await?;
+        let statement = FETCH_EVENTS.prepare(connection, day).await?;
         let rows_of_day = connection
             .query(
                 &statement,

@@ -249,7 +249,7 @@ impl<'a> FanOut<'a> {
         plans: Vec<&'a ClaimPlan<'a>>,
         used_tokens: &mut Vec<Uuid>,
     ) -> Result<Self, Error> {
-        let statement = connection.statement_for_day(FAN_OUT, day).await?;
+        let statement = FAN_OUT.prepare(connection, day).await?;
 
         let max_deliveries = plans.iter().map(|plan| plan.ceilings.new_events).sum();
         Ok(Self {
@@ -315,7 +315,7 @@ impl<'a> EventLoad<'a> {
         day: Day,
         subscriptions: Vec<&'a LockedSubscription>,
     ) -> Result<Self, Error> {
-        let statement = connection.statement_for_day(FETCH_CLAIMED, day).await?;
+        let statement = FETCH_CLAIMED.prepare(connection, day).await?;
         Ok(Self {
             statement,
             day,
@@ -432,7 +432,7 @@ pub async fn put_newest_first(
     let sequence: i64 = event.get("sequence");
     let day: Day = event.get("day");
 
-    let statement = connection.statement_for_day(PUT_FIRST, day).await?;
+    let statement = PUT_FIRST.prepare(connection, day).await?;
     let changed_rows = connection
         .execute(
             &statement,

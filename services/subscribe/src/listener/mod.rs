@@ -229,7 +229,7 @@ impl Listener {
         self.feed.metrics.skipped.inc();
 
         log::debug!(
-            target: hooks_core::telemetry::logging::target::STALE_EVENT,
+            target: hooks_core::service::logging::target::STALE_EVENT,
             source:% = self.feed.source,
             seq = event.sequence,
             // The original design (ADR 45) calls the provider's id `delivery_id`.

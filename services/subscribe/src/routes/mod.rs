@@ -149,7 +149,7 @@ pub fn routes(config: &mut web::ServiceConfig) {
     for path in ["/healthz", "/subscribe/_healthz"] {
         config.service(only_get(
             path,
-            web::get().to(hooks_core::telemetry::admin::healthz),
+            web::get().to(hooks_core::service::admin::healthz),
         ));
     }
 

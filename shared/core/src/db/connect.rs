@@ -6,7 +6,7 @@ use super::connection::ServerAccess;
 use super::hosts::DatabaseServer;
 use super::url::ServerRole;
 use super::watchdog::Watchdog;
-use super::{CHANNEL, ConnectError, Connection, ConnectionOptions, DatabaseTarget, HostError};
+use super::{ConnectError, Connection, ConnectionOptions, DatabaseTarget, HostError};
 use crate::telemetry::logging::printable;
 use futures_util::future::poll_fn;
 use std::time::Duration;
@@ -56,17 +56,18 @@ pub async fn connect_allowing_read_only(
     Ok(connection)
 }
 
-/// Opens a connection that listens on [`CHANNEL`].
+/// Opens a connection that listens on `channel`, which must be a plain identifier.
 ///
 /// # Errors
 /// As [`connect`], or the server rejects LISTEN.
 pub async fn connect_and_listen(
     target: &DatabaseTarget,
     options: &ConnectionOptions,
+    channel: &'static str,
 ) -> Result<(Connection, Notifications), super::StoreError> {
     let (connection, notifications) = try_hosts(target, options, Fallback::None).await?;
     connection
-        .batch_execute(&format!("listen {CHANNEL}"))
+        .batch_execute(&format!("listen {channel}"))
         .await?;
     Ok((connection, notifications))
 }

@@ -1,10 +1,9 @@
 //! A database connection with its prepared statements. A [`Watchdog`] watches every request, so
 //! that no request waits for ever for a frozen server.
 
-use super::sql::{DaySql, Sql, with_name};
+use super::sql::{Sql, with_name};
 use super::watchdog::Watchdog;
 use super::{FromRow, Query, number_parameters};
-use crate::timing::day::Day;
 use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -171,34 +170,17 @@ impl Connection {
         Ok(statement)
     }
 
-    /// Returns the statement, prepared for the partition of one day. If there is no such partition,
-    /// the statement reads `events` itself.
+    /// The statement that [`Self::prepare_as`] has prepared under this key.
+    pub fn prepared_as(&self, key: &str) -> Option<Statement> {
+        self.cache().get(key).cloned()
+    }
+
+    /// Prepares a statement whose text is made at run time, and keeps it under `key`.
     ///
     /// # Errors
-    /// If the database rejects the statement or the connection is lost.
-    /// [`failure_kind`](super::failure_kind) tells which.
-    pub async fn statement_for_day(&self, sql: DaySql, day: Day) -> Result<Statement, Error> {
-        let partition = format!("hooks_relay.{}", day.partition());
-        if let Some(statement) = self.cache().get(sql.cache_key(&partition).as_str()) {
-            return Ok(statement.clone());
-        }
-
-        let exists = self
-            .query_one("select to_regclass($1) is not null", &[&partition])
-            .await?;
-        let table = if exists.get(0) {
-            &partition
-        } else {
-            "hooks_relay.events"
-        };
-
-        let key = sql.cache_key(table);
-        if let Some(statement) = self.cache().get(key.as_str()) {
-            return Ok(statement.clone());
-        }
-
-        let text = with_name(sql.name, &sql.text_for(table));
-        let statement = self.prepare(&text).await?;
+    /// As [`Self::statement`].
+    pub async fn prepare_as(&self, key: String, text: &str) -> Result<Statement, Error> {
+        let statement = self.prepare(text).await?;
         self.cache().insert(key.into(), statement.clone());
         Ok(statement)
     }

@@ -2,6 +2,7 @@
 
 use crate::net::tls_error::{rustls_error, tls_problem};
 use crate::telemetry::logging::printable;
+use crate::telemetry::readiness::CheckError;
 use std::error::Error as _;
 use std::fmt;
 use std::sync::Arc;
@@ -321,5 +322,11 @@ pub fn describe(error: &tokio_postgres::Error) -> String {
         }
         (_, Some(source)) => format!("{error}: {source}"),
         (_, None) => error.to_string(),
+    }
+}
+
+impl CheckError for StoreError {
+    fn is_outage(&self) -> bool {
+        StoreError::is_outage(self)
     }
 }

@@ -1,5 +1,5 @@
-//! The LISTEN connection of a process. A notification is only a hint to read the tables, so losing
-//! it delays events but loses none (migrations/README.md, "Channel").
+//! The LISTEN connection of a process. Notifications can be lost, so each is only a hint to read
+//! the tables, and the process must also poll.
 
 use super::{ConnectionOptions, DatabaseTarget, StoreError, connect_and_listen};
 use crate::tasks::restarting;
@@ -9,44 +9,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// The content of a notification.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ChangeHint {
-    /// These sources have new events.
-    Sources(Vec<String>),
-    /// Anything may have changed. This hint is sent for the payload `*`, and after every new
-    /// connection.
-    Everything,
-    /// An operator requested a replay to listeners.
-    Replay,
-    /// An operator changed subscriptions or deliveries.
-    Push,
-    /// Tokens were revoked.
-    Tokens,
-    /// A managed source has changed.
-    ManagedSources,
-}
+/// What the notifications of one channel mean.
+pub trait Hint: Sized + Send + 'static {
+    /// The channel's name.
+    const CHANNEL: &str;
+    /// The hint that anything may have changed. It stands in for notifications that were lost.
+    const EVERYTHING: Self;
 
-impl ChangeHint {
-    /// Parses a payload: comma-separated source names, `*`, or a keyword such as `!push`. Returns
-    /// None for unknown keywords.
-    pub fn parse(payload: &str) -> Option<Self> {
-        match payload {
-            "*" => Some(ChangeHint::Everything),
-            "!replay" => Some(ChangeHint::Replay),
-            "!push" => Some(ChangeHint::Push),
-            "!tokens" => Some(ChangeHint::Tokens),
-            "!sources" => Some(ChangeHint::ManagedSources),
-            word if word.starts_with('!') => None,
-            names => Some(ChangeHint::Sources(
-                names
-                    .split(',')
-                    .filter(|n| !n.is_empty())
-                    .map(str::to_owned)
-                    .collect(),
-            )),
-        }
-    }
+    /// Parses a payload. None ignores the notification.
+    fn parse(payload: &str) -> Option<Self>;
 }
 
 /// Whether LISTEN works. If not, processes poll more often.
@@ -80,12 +51,12 @@ const CHECK_EVERY: Duration = Duration::from_secs(10);
 const QUEUE_CAPACITY: usize = 256;
 
 /// Returns a channel of hints. A task listens until the channel is dropped, and reconnects after
-/// every failure. If the channel is full, a single [`ChangeHint::Everything`] replaces the hints
+/// every failure. If the channel is full, a single [`Hint::EVERYTHING`] replaces the hints
 /// that do not fit.
-pub fn listen(
+pub fn listen<H: Hint>(
     target: DatabaseTarget,
     application_name: &'static str,
-) -> (mpsc::Receiver<ChangeHint>, ListenState) {
+) -> (mpsc::Receiver<H>, ListenState) {
     let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
     let state = ListenState::default();
 
@@ -96,10 +67,10 @@ pub fn listen(
     (receiver, state)
 }
 
-async fn keep_listening(
+async fn keep_listening<H: Hint>(
     target: &DatabaseTarget,
     application_name: &'static str,
-    sender: &mpsc::Sender<ChangeHint>,
+    sender: &mpsc::Sender<H>,
     state: &ListenState,
 ) {
     let mut backoff = ReconnectBackoff::default();
@@ -122,21 +93,21 @@ async fn keep_listening(
 }
 
 /// Opens one connection, and passes its notifications on until it fails.
-async fn forward_hints(
+async fn forward_hints<H: Hint>(
     target: &DatabaseTarget,
     application_name: &'static str,
-    sender: &mpsc::Sender<ChangeHint>,
+    sender: &mpsc::Sender<H>,
     state: &ListenState,
     backoff: &mut ReconnectBackoff,
 ) -> Result<(), StoreError> {
     let options = ConnectionOptions::service(application_name);
     // `incoming` is unbounded, but the loop below moves its hints into the bounded channel.
-    let (connection, mut incoming) = connect_and_listen(target, &options).await?;
+    let (connection, mut incoming) = connect_and_listen(target, &options, H::CHANNEL).await?;
     state.set_healthy(true);
     backoff.reset();
 
-    // Notifications sent before LISTEN are lost, so tell the service to check everything.
-    let mut next = Some(ChangeHint::Everything);
+    // Notifications sent before LISTEN are lost, so tell the process to check everything.
+    let mut next = Some(H::EVERYTHING);
     let mut check =
         tokio::time::interval_at(tokio::time::Instant::now() + CHECK_EVERY, CHECK_EVERY);
 
@@ -144,13 +115,13 @@ async fn forward_hints(
         if let Some(hint) = next.take()
             && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(hint)
         {
-            // The channel is full. Drop this hint, because `Everything` covers it.
-            let _ = sender.send(ChangeHint::Everything).await;
+            // The channel is full. Drop this hint, because `EVERYTHING` covers it.
+            let _ = sender.send(H::EVERYTHING).await;
         }
 
         tokio::select! {
             payload = incoming.recv() => match payload {
-                Some(payload) => next = ChangeHint::parse(&payload),
+                Some(payload) => next = H::parse(&payload),
                 None => {
                     let reason = "the server closed the connection".to_owned();
                     return Err(StoreError::Unusable(reason));
@@ -158,21 +129,5 @@ async fn forward_hints(
             },
             _ = check.tick() => connection.batch_execute("select 1").await?,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn unknown_keywords_are_ignored() {
-        assert_eq!(
-            ChangeHint::parse("a,b"),
-            Some(ChangeHint::Sources(vec!["a".into(), "b".into()]))
-        );
-        assert_eq!(ChangeHint::parse("*"), Some(ChangeHint::Everything));
-        assert_eq!(ChangeHint::parse("!replay"), Some(ChangeHint::Replay));
-        assert_eq!(ChangeHint::parse("!later"), None);
     }
 }

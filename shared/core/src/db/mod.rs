@@ -3,6 +3,7 @@
 
 mod connect;
 mod connection;
+mod day_sql;
 mod failure;
 mod hosts;
 mod listen;
@@ -18,6 +19,7 @@ mod readiness;
 mod schema;
 mod sql;
 mod standby;
+mod targets;
 mod tls;
 mod transaction;
 mod url;
@@ -25,10 +27,11 @@ mod watchdog;
 
 pub use connect::{connect, connect_allowing_read_only, connect_and_listen};
 pub use connection::{Connection, MAX_KEPT_BUFFER_BYTES};
+pub use day_sql::DaySql;
 pub use failure::{ConnectError, FailureKind, HostError, StoreError, describe, failure_kind};
-pub use listen::{ChangeHint, ListenState, listen};
+pub use listen::{Hint, ListenState, listen};
 pub use named::{Parameter, Query, number_parameters};
-pub use notify::{notify, notify_or_log};
+pub use notify::{CHANNEL, ChangeHint, notify, notify_or_log};
 pub use options::ConnectionOptions;
 pub use pipeline::{BYTES_PER_SECOND, pipeline};
 pub use pool::{IDLE_LIMIT, Pool, PooledConnection, pool};
@@ -36,13 +39,10 @@ pub use postgres_from_row::FromRow;
 pub(crate) use readiness::watch_database;
 pub use readiness::{DATABASE, SCHEMA};
 pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};
-pub use sql::{DaySql, Sql, with_name};
+pub use sql::{Sql, with_name};
 pub use standby::Standby;
 pub use transaction::{
     BEGIN, ReconnectingConnection, Transaction, in_one_snapshot, shorten_lock_timeout, transaction,
     unless_locked, with_short_lock_timeout,
 };
 pub use url::DatabaseTarget;
-
-/// The NOTIFY channel of the relay.
-pub const CHANNEL: &str = "hooks";

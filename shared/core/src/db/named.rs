@@ -43,7 +43,7 @@ macro_rules! query {
 }
 
 /// As [`query!`](crate::query), but returns only the parameters. It is for statements whose text is
-/// completed at run time, such as a [`DaySql`](crate::db::DaySql).
+/// completed at run time.
 #[macro_export]
 macro_rules! params {
     (@value $name:ident) => { $name };

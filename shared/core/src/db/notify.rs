@@ -1,7 +1,53 @@
-//! Sends notifications, so that processes need not wait for their next poll.
+//! The relay's NOTIFY channel, with which processes need not wait for their next poll. Losing a
+//! notification delays events but loses none (migrations/README.md, "Channel").
 
-use super::CHANNEL;
-use super::connection::Connection;
+use crate::db::{Connection, Hint};
+
+/// The channel's name.
+pub const CHANNEL: &str = "hooks";
+
+/// The content of a notification.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ChangeHint {
+    /// These sources have new events.
+    Sources(Vec<String>),
+    /// Anything may have changed. This hint is sent for the payload `*`, and after every new
+    /// connection.
+    Everything,
+    /// An operator requested a replay to listeners.
+    Replay,
+    /// An operator changed subscriptions or deliveries.
+    Push,
+    /// Tokens were revoked.
+    Tokens,
+    /// A managed source has changed.
+    ManagedSources,
+}
+
+impl Hint for ChangeHint {
+    const CHANNEL: &str = CHANNEL;
+    const EVERYTHING: Self = Self::Everything;
+
+    /// Parses a payload: comma-separated source names, `*`, or a keyword such as `!push`. Returns
+    /// None for unknown keywords.
+    fn parse(payload: &str) -> Option<Self> {
+        match payload {
+            "*" => Some(ChangeHint::Everything),
+            "!replay" => Some(ChangeHint::Replay),
+            "!push" => Some(ChangeHint::Push),
+            "!tokens" => Some(ChangeHint::Tokens),
+            "!sources" => Some(ChangeHint::ManagedSources),
+            word if word.starts_with('!') => None,
+            names => Some(ChangeHint::Sources(
+                names
+                    .split(',')
+                    .filter(|n| !n.is_empty())
+                    .map(str::to_owned)
+                    .collect(),
+            )),
+        }
+    }
+}
 
 crate::statements! {
     NOTIFY = "select pg_notify($channel, $payload)";
@@ -27,5 +73,21 @@ pub async fn notify_or_log(connection: &Connection, payload: &str) {
         log::warn!(
             "cannot send a notification, so services see the change at their next poll: {error}"
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_keywords_are_ignored() {
+        assert_eq!(
+            ChangeHint::parse("a,b"),
+            Some(ChangeHint::Sources(vec!["a".into(), "b".into()]))
+        );
+        assert_eq!(ChangeHint::parse("*"), Some(ChangeHint::Everything));
+        assert_eq!(ChangeHint::parse("!replay"), Some(ChangeHint::Replay));
+        assert_eq!(ChangeHint::parse("!later"), None);
     }
 }

@@ -4,7 +4,7 @@
 use super::schema::{SchemaState, check_schema};
 use super::{Pool, StoreError};
 use crate::tasks::restarting;
-use crate::telemetry::admin::Readiness;
+use crate::telemetry::readiness::Readiness;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

@@ -40,27 +40,6 @@ pub fn with_name(name: &str, text: &str) -> String {
     format!("/* {name} */ {text}")
 }
 
-/// A statement that reads the events of one day. It names that day's partition, because a
-/// connection that plans only once would otherwise lock every partition.
-#[derive(Debug, Clone, Copy)]
-pub struct DaySql {
-    /// A name that is unique among the statements of a connection.
-    pub name: &'static str,
-    /// The statement, with `{events}` in place of the table.
-    pub text: &'static str,
-}
-
-impl DaySql {
-    /// Returns the statement for the qualified name of a partition, or of `events` itself.
-    pub fn text_for(&self, events: &str) -> String {
-        self.text.replace("{events}", events)
-    }
-
-    pub(super) fn cache_key(&self, events: &str) -> String {
-        format!("{} on {events}", self.name)
-    }
-}
-
 /// Defines the statements of a module, each as `NAME = "select …";` or
 /// `NAME = include_str!("name.sql");`. Also lists them in `STATEMENTS`, so that the test that
 /// prepares them cannot miss one.

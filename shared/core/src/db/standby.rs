@@ -5,7 +5,8 @@
 use super::{ConnectionOptions, DatabaseTarget, FromRow, Pool, PooledConnection, StoreError, pool};
 use crate::query;
 use crate::tasks::restarting;
-use crate::telemetry::admin::{Metrics, Readiness};
+use crate::telemetry::metrics::Metrics;
+use crate::telemetry::readiness::Readiness;
 use prometheus_client::metrics::gauge::Gauge;
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +104,7 @@ crate::metrics! {
 
 impl Standby {
     /// Creates a pool of up to `sessions` connections, without opening one yet. Use
-    /// [`DatabaseTarget::standby`] for the target.
+    /// [`DatabaseTarget::parse_standby`] for the target.
     pub fn new(
         target: &DatabaseTarget,
         options: ConnectionOptions,

@@ -4,7 +4,6 @@ use super::hosts::{DatabaseServer, Hosts};
 use super::parameters::{self, Parameters};
 use super::probes::Probes;
 use super::tls::{self, Trust};
-use crate::config::{Config, ListenSetting};
 use crate::{ExposeSecret as _, FieldError, Secret};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -65,6 +64,14 @@ impl DatabaseTarget {
         Self::parse_for(ServerRole::Primary, text)
     }
 
+    /// As [`Self::parse`], but connections go only to a server that is read-only.
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn parse_standby(text: &Secret) -> Result<Self, FieldError> {
+        Self::parse_for(ServerRole::Standby, text)
+    }
+
     fn parse_for(role: ServerRole, text: &Secret) -> Result<Self, FieldError> {
         let (rest, parameters) = parameters::split(text.expose_secret())?;
         let parsed = tokio_postgres::Config::from_str(&rest).map_err(|error| {
@@ -114,44 +121,6 @@ impl DatabaseTarget {
     /// Whether every host is a Unix socket, a loopback address or `localhost`.
     pub fn is_local(&self) -> bool {
         self.hosts.entries.iter().all(is_local)
-    }
-
-    /// Parses `database_url`.
-    ///
-    /// # Errors
-    /// As [`Self::parse`], with the name of the setting.
-    pub fn primary(config: &Config) -> Result<Self, FieldError> {
-        Ok(Self::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?)
-    }
-
-    /// The database for LISTEN. None if `listen_database_url` is `off`.
-    ///
-    /// # Errors
-    /// As [`Self::parse`], with the name of the setting.
-    pub fn for_listening(config: &Config) -> Result<Option<Self>, FieldError> {
-        match &config.listen {
-            ListenSetting::Same => Self::primary(config).map(Some),
-            ListenSetting::Url(url) => {
-                let target =
-                    Self::parse(url).map_err(|error| format!("listen_database_url: {error}"))?;
-                Ok(Some(target))
-            }
-            ListenSetting::Off => Ok(None),
-        }
-    }
-
-    /// Parses `read_database_url`, if it is set. Connects only to a server that is read-only.
-    ///
-    /// # Errors
-    /// As [`Self::parse`], with the name of the setting.
-    pub fn standby(config: &Config) -> Result<Option<Self>, FieldError> {
-        let Some(text) = &config.read_database_url else {
-            return Ok(None);
-        };
-
-        let target = Self::parse_for(ServerRole::Standby, text)
-            .map_err(|error| format!("read_database_url: {error}"))?;
-        Ok(Some(target))
     }
 
     /// The hosts and the database as `a:5432,b:5432/hooks`, for messages. Contains no user or
@@ -580,8 +549,7 @@ mod tests {
             );
         }
 
-        let for_standby =
-            |text: &str| DatabaseTarget::parse_for(ServerRole::Standby, &Secret::from(text));
+        let for_standby = |text: &str| DatabaseTarget::parse_standby(&Secret::from(text));
         assert!(for_standby("postgres://a/x?target_session_attrs=read-write").is_err());
         assert!(for_standby("postgres://a/x?target_session_attrs=standby").is_ok());
     }

@@ -37,10 +37,9 @@ use capacity::Capacity;
 use connection::{Connection, ResponseGuard};
 use futures_util::{StreamExt as _, TryFutureExt as _, stream};
 use ipnet::IpNet;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use std::net::{IpAddr, TcpListener};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -60,19 +59,15 @@ const LINGER: Duration = Duration::from_secs(5);
 #[cfg(target_os = "linux")]
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 
-crate::metrics! {
-    /// The metrics of the public port of ingest, subscribe and the inspector.
-    ServerMetrics in "hooks_http" {
-        #[unstable]
-        "Open connections"
-        connections: Gauge;
-        #[unstable]
-        "Connections without a verified request that were closed to make room for newer ones"
-        connections_dropped: Counter;
-        #[unstable]
-        "Connections that were closed because the head of a request took too long"
-        slow_heads: Counter;
-    }
+/// What a port counts. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub struct ServerMetrics {
+    /// Open connections.
+    pub connections: Gauge,
+    /// Connections without a trusted request that were closed to make room for newer ones.
+    pub connections_dropped: Counter,
+    /// Connections that were closed because the head of a request took too long.
+    pub slow_heads: Counter,
 }
 
 /// Prepares a new connection. Handlers find what it inserts with [`HttpRequest::conn_data`].
@@ -124,13 +119,13 @@ impl ServerOptions {
             serves_pages: false,
             on_connect: None,
             on_malformed: None,
-            metrics: ServerMetrics::register(&Arc::default()),
+            metrics: ServerMetrics::default(),
         }
     }
 
-    /// The options for a service's public port. Registers the port's metrics.
+    /// The options for a port that anybody can reach.
     pub fn public(
-        metrics: &Arc<Mutex<Registry>>,
+        metrics: ServerMetrics,
         unauthenticated_bytes: u64,
         trusted_proxies: &[IpNet],
     ) -> Self {
@@ -139,7 +134,7 @@ impl ServerOptions {
             unauthenticated_bytes,
             trusted_proxies: trusted_proxies.to_vec(),
             max_connections: 1_000_000,
-            metrics: ServerMetrics::register(metrics),
+            metrics,
             ..Self::internal()
         }
     }

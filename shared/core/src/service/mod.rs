@@ -1,10 +1,12 @@
 //! The command line of the services, and their common `main`.
 
+pub mod admin;
 pub mod allocator;
 pub mod dev;
 mod error;
 mod healthcheck;
 mod instance;
+pub mod logging;
 pub mod production;
 mod runtime;
 mod settings;
@@ -223,7 +225,7 @@ async fn run_task(
     task: &OneOffTask,
 ) -> Result<(), Box<dyn std::error::Error>> {
     production::check()?;
-    crate::telemetry::logging::start(service.name());
+    logging::start(service.name(), log::LevelFilter::Info);
 
     if let Some(line) = (task.run)(args).await? {
         println!("{line}");
@@ -241,11 +243,11 @@ async fn serve<R: RunningService>(
     }
 
     production::check()?;
-    crate::telemetry::logging::start(service.name());
+    logging::start(service.name(), log::LevelFilter::Info);
 
     let config = load_config::<R>(service, args)?;
     for warning in &config.warnings {
-        log::warn!(target: crate::telemetry::logging::target::SOURCE_WARNING, "{warning}");
+        log::warn!(target: logging::target::SOURCE_WARNING, "{warning}");
     }
 
     if args.check_config {

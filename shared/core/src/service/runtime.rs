@@ -4,10 +4,14 @@ use super::instance::Instance;
 use super::{ServiceConfig, StartError};
 use crate::config::Service;
 use crate::db::{self, Pool, StoreError};
-use crate::server::Server;
+use crate::server::{Server, ServerMetrics};
+use crate::service::admin;
 use crate::sources::{LiveSources, SourcesSnapshot};
 use crate::tasks::{EssentialTasks, restarting};
-use crate::telemetry::admin::{self, Metrics, Readiness};
+use crate::telemetry::metrics::Metrics;
+use crate::telemetry::readiness::Readiness;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -20,6 +24,21 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause after a snapshot of the sources could not be applied.
 const APPLY_RETRY: Duration = Duration::from_secs(1);
+
+crate::metrics! {
+    /// The metrics of the public port of ingest, subscribe and the inspector.
+    PortMetrics in "hooks_http" {
+        #[unstable]
+        "Open connections"
+        connections: Gauge;
+        #[unstable]
+        "Connections without a verified request that were closed to make room for newer ones"
+        connections_dropped: Counter;
+        #[unstable]
+        "Connections that were closed because the head of a request took too long"
+        slow_heads: Counter;
+    }
+}
 
 /// The addresses on which a service listens.
 #[derive(Debug, Clone)]
@@ -150,6 +169,16 @@ impl ServiceRuntime {
                 () = shutdown.cancelled() => {}
             }
         }));
+    }
+
+    /// Registers the metrics of the public port.
+    pub fn port_metrics(&self) -> ServerMetrics {
+        let registered = PortMetrics::register(&self.metrics);
+        ServerMetrics {
+            connections: registered.connections,
+            connections_dropped: registered.connections_dropped,
+            slow_heads: registered.slow_heads,
+        }
     }
 
     /// The error for a server that cannot start on the public port.

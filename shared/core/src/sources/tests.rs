@@ -3,7 +3,7 @@
 
 use super::{LiveSources, MAX_SECRETS, SecretBinding, SecretField, SourceEntry, SourcesSnapshot};
 use crate::config::{self, Config, ConfigTable, ReadConfig, Retention, Service};
-use crate::db::{self, ConnectionOptions, DatabaseTarget, Pool};
+use crate::db::{self, ConnectionOptions, Pool};
 use crate::secrets::sealed::Keyring;
 use crate::service::{Addresses, RetentionSettings, ServiceConfig, ServiceRuntime};
 use crate::{ExposeSecret as _, Secret};
@@ -84,7 +84,7 @@ impl Fixture {
 }
 
 fn pool(config: &Config) -> Pool {
-    let target = DatabaseTarget::primary(config).expect("a URL");
+    let target = config.primary_target().expect("a URL");
     db::pool(
         &target,
         ConnectionOptions::service("test"),

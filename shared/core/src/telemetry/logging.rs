@@ -1,8 +1,8 @@
-//! Logging as text or JSON (`HOOKS_LOG_FORMAT`).
+//! Logging as text or JSON.
 //!
-//! A level in `HOOKS_LOG_LEVEL` only applies to the relay's own crates. Libraries log warnings
-//! only, because at lower levels they log bodies and passwords. To see more of one library, name
-//! it: `debug,tokio_postgres=debug`.
+//! A plain level applies only to the program's own crates. Libraries log warnings only, because at
+//! lower levels they log bodies and passwords. To see more of one library, name it:
+//! `debug,tokio_postgres=debug`.
 
 use log::LevelFilter;
 use log::kv::{Error, Key, Value, VisitSource};
@@ -10,44 +10,39 @@ use std::io::Write;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// The prefix of the log targets of the relay's own crates.
-const RELAY_TARGET: &str = "hooks";
-
-/// The log targets by which `hooksctl dev` recognizes records. It never matches their messages,
-/// because the wording may change.
-pub mod target {
-    /// Ingest has received a duplicate. The record has `source` and `sequence`.
-    pub const DUPLICATE: &str = "hooks_ingest::duplicate";
-    /// Ingest has rejected a request. The record has `source`, `reason` and `detail`.
-    pub const REJECTED: &str = "hooks_ingest::rejected";
-    /// A setting of a source is valid but probably a mistake.
-    pub const SOURCE_WARNING: &str = "hooks_core::source_warning";
-    /// A stream has skipped a stale event. Logged at the level `debug`.
-    pub const STALE_EVENT: &str = "hooks_subscribe::listener::stale_event";
-    /// Deliveries of a subscription have failed permanently.
-    pub const DELIVERIES_FAILED: &str = "hooks_push_worker::deliveries_failed";
-    /// A subscription was disabled. The record has `reason`.
-    pub const SUBSCRIPTION_DISABLED: &str = "hooks_push_worker::subscription_disabled";
+/// What is logged, and how.
+#[derive(Debug, Clone, Copy)]
+pub struct LogSettings<'a> {
+    /// The name that every line contains.
+    pub service: &'static str,
+    /// The prefix of the log targets of the program's own crates.
+    pub own_target: &'a str,
+    /// The level of the program's own crates, unless `levels` sets another.
+    pub default_level: LevelFilter,
+    /// Comma-separated levels, each alone or after a target and `=`.
+    pub levels: &'a str,
+    /// Whether each record is a JSON object instead of a line of text.
+    pub is_json: bool,
 }
 
-/// Starts logging. Every line contains `service`. Further calls have no effect.
-pub fn start(service: &'static str) {
-    start_at(service, LevelFilter::Info);
-}
-
-/// Starts logging with another default level.
-pub fn start_at(service: &'static str, default_level: LevelFilter) {
-    let levels = std::env::var("HOOKS_LOG_LEVEL").unwrap_or_default();
-    let json = std::env::var("HOOKS_LOG_FORMAT").is_ok_and(|format| format == "json");
+/// Starts logging, and returns the invalid parts of `levels`. Further calls have no effect.
+pub fn start(settings: LogSettings<'_>) -> Vec<&str> {
+    let LogSettings {
+        service,
+        own_target,
+        default_level,
+        levels,
+        is_json,
+    } = settings;
 
     let mut builder = env_logger::Builder::new();
     builder
         .filter_level(LevelFilter::Warn)
-        .filter_module(RELAY_TARGET, default_level);
+        .filter_module(own_target, default_level);
     // actix would log an error for every malformed request.
     builder.filter_module("actix_http::h1", LevelFilter::Off);
 
-    let (filters, invalid) = parse(&levels);
+    let (filters, invalid) = parse(levels, own_target);
     for (target, level) in filters {
         builder.filter_module(target, level);
     }
@@ -55,24 +50,18 @@ pub fn start_at(service: &'static str, default_level: LevelFilter) {
     builder
         .target(env_logger::Target::Stderr)
         .format(move |out, record| {
-            if json {
+            if is_json {
                 write_json(out, record, service)
             } else {
                 write_text(out, record, service)
             }
         });
     let _ = builder.try_init();
-
-    for part in invalid {
-        log::warn!(
-            "HOOKS_LOG_LEVEL: ignoring the invalid part `{part}`; use off, error, warn, info, \
-             debug or trace, or a library with its level, such as tokio_postgres=debug"
-        );
-    }
+    invalid
 }
 
-/// Parses `HOOKS_LOG_LEVEL`. Returns targets with their levels, and the invalid parts.
-fn parse(text: &str) -> (Vec<(&str, LevelFilter)>, Vec<&str>) {
+/// Parses [`LogSettings::levels`]. Returns targets with their levels, and the invalid parts.
+fn parse<'a>(text: &'a str, own_target: &'a str) -> (Vec<(&'a str, LevelFilter)>, Vec<&'a str>) {
     let mut filters = Vec::new();
     let mut invalid = Vec::new();
 
@@ -81,7 +70,7 @@ fn parse(text: &str) -> (Vec<(&str, LevelFilter)>, Vec<&str>) {
         .map(str::trim)
         .filter(|part| !part.is_empty())
     {
-        let (target, level) = part.split_once('=').unwrap_or((RELAY_TARGET, part));
+        let (target, level) = part.split_once('=').unwrap_or((own_target, part));
         match level.trim().parse() {
             Ok(level) if !target.trim().is_empty() => filters.push((target.trim(), level)),
             _ => invalid.push(part),
@@ -179,13 +168,13 @@ mod tests {
 
     #[test]
     fn level_without_target_applies_to_own_crates() {
-        assert_eq!(parse(""), (vec![], vec![]));
+        assert_eq!(parse("", "hooks"), (vec![], vec![]));
         assert_eq!(
-            parse("debug"),
+            parse("debug", "hooks"),
             (vec![("hooks", LevelFilter::Debug)], vec![])
         );
         assert_eq!(
-            parse("info, hooks_ingest=TRACE,tokio_postgres = debug"),
+            parse("info, hooks_ingest=TRACE,tokio_postgres = debug", "hooks"),
             (
                 vec![
                     ("hooks", LevelFilter::Info),
@@ -207,7 +196,7 @@ mod tests {
             "hooks=",
             "a=b=info",
         ] {
-            assert_eq!(parse(text), (vec![], vec![text]), "{text}");
+            assert_eq!(parse(text, "hooks"), (vec![], vec![text]), "{text}");
         }
     }
 }

@@ -56,7 +56,7 @@ mod tcp;
 
 pub use connect::{ConnectError, Connector, InvalidUrl, Proxy, Route, TlsClient};
 pub use dns_cache::DnsCache;
-pub use hop::{forwarded_headers, is_hop_by_hop};
+pub use hop::{Header, can_be_mistaken_for, end_to_end_headers, is_hop_by_hop};
 pub use pem::{PemError, PemField, PemSettings, certificate_expiry};
 pub use pool::Connection;
 pub use request::{Request, is_token, request_target};

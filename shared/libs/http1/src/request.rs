@@ -1,8 +1,7 @@
 //! Builds the bytes of a request.
 
-use crate::hop::can_be_mistaken_for;
+use crate::hop::{Header, can_be_mistaken_for};
 use bytes::Bytes;
-use hooks_verify::{Header, SigningChanges};
 use std::io::{Error, Result};
 use url::Url;
 
@@ -45,39 +44,6 @@ impl Request {
         self.headers
             .iter()
             .any(|(existing, _)| existing.eq_ignore_ascii_case(name.as_bytes()))
-    }
-
-    /// Makes the changes that a signer has returned. Removes the headers named in `replaces`, sets
-    /// `headers`, adds the `defaults` that are missing, and sets the `query` parameters and the
-    /// `body`. `url` is the destination, from which the target is rebuilt if the query changes.
-    pub fn apply_signature(&mut self, url: &Url, changes: SigningChanges) {
-        let SigningChanges {
-            headers,
-            defaults,
-            query,
-            body,
-            replaces,
-        } = changes;
-
-        for name in replaces.iter().chain(headers.iter().map(|(name, _)| name)) {
-            self.remove(name);
-        }
-
-        for (name, value) in &headers {
-            self.add(name, value);
-        }
-        for (name, value) in &defaults {
-            if !self.has(name) {
-                self.add(name, value);
-            }
-        }
-
-        if !query.is_empty() {
-            self.target = target_with(url, &query);
-        }
-        if let Some(body) = body {
-            self.body = body.into();
-        }
     }
 
     /// The request line and all headers, including `Host` and `Content-Length`.
@@ -152,22 +118,6 @@ pub fn request_target(url: &Url) -> String {
         Some(query) => format!("{}?{query}", url.path()),
         None => url.path().to_owned(),
     }
-}
-
-/// The [`request_target`] of a URL in which `parameters` replace those of the same name.
-fn target_with(url: &Url, parameters: &[(String, String)]) -> String {
-    let other_parameters: Vec<(String, String)> = url
-        .query_pairs()
-        .filter(|(name, _)| !parameters.iter().any(|(new_name, _)| new_name == name))
-        .map(|(name, value)| (name.into_owned(), value.into_owned()))
-        .collect();
-
-    let mut new_url = url.clone();
-    new_url
-        .query_pairs_mut()
-        .clear()
-        .extend_pairs(other_parameters.iter().chain(parameters));
-    request_target(&new_url)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Checks whether PostgreSQL's notifications arrive, which they don't through a transaction pooler.
 
 use hooks_core::db::{
-    ConnectionOptions, DatabaseTarget, StoreError, connect, connect_and_listen, notify,
+    CHANNEL, ConnectionOptions, DatabaseTarget, StoreError, connect, connect_and_listen, notify,
 };
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
@@ -17,7 +17,7 @@ pub(crate) async fn notify_round_trip(
     limit: Duration,
 ) -> Result<Duration, StoreError> {
     let options = ConnectionOptions::service("hooksctl doctor");
-    let (_listener, mut notifications) = connect_and_listen(target, &options).await?;
+    let (_listener, mut notifications) = connect_and_listen(target, &options, CHANNEL).await?;
     let notifier = connect(target, &options).await?;
 
     let started = Instant::now();

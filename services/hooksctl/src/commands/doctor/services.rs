@@ -10,7 +10,7 @@ use crate::output::{duration, printable};
 use anyhow::Result;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::query;
-use hooks_core::telemetry::admin::TIME_HEADER;
+use hooks_core::service::admin::TIME_HEADER;
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::problems::ProblemKind;
 use reqwest::StatusCode;

@@ -4,9 +4,10 @@
 use super::protocol::{BodyKind, HandlerResult};
 use super::webhook::{CONTENT_ENCODING, CONTENT_TYPE, ScriptView, parameter_name, set_query};
 use super::{MAX_BODY_BYTES, ScriptError};
+use crate::forwarded::forwarded_headers;
 use crate::sub_path::{SubPath, pairs};
 use hooks_core::net::untrusted_url;
-use hooks_http1::{Request, forwarded_headers, request_target};
+use hooks_http1::{Request, request_target};
 use std::collections::BTreeMap;
 use url::Url;
 

@@ -1,9 +1,10 @@
 //! Builds the `webhook` argument of a script: the request without its credentials.
 
 use super::protocol::{HeaderMap, JobEvent};
+use crate::forwarded::forwarded_headers;
 use crate::plan::{CREDENTIAL_HEADERS, is_among};
 use crate::sub_path::{SubPath, is_masked, pairs};
-use hooks_http1::{Request, forwarded_headers};
+use hooks_http1::Request;
 use serde_json::{Map, Value, json};
 use url::Url;
 

@@ -24,7 +24,10 @@ const AUDIENCE: &str = "https://relay.example/ingest/mail";
 const ACCOUNT: &str = "push@project.iam.gserviceaccount.com";
 
 fn key_pair() -> RsaKeyPair {
-    RsaKeyPair::from_pkcs8(include_bytes!("../../../../../tests/vectors/signing_key.der")).unwrap()
+    RsaKeyPair::from_pkcs8(include_bytes!(
+        "../../../../../tests/vectors/signing_key.der"
+    ))
+    .unwrap()
 }
 
 fn encode(bytes: &[u8]) -> String {

@@ -29,7 +29,9 @@ pub(super) struct Vector {
 pub(super) fn all() -> Vec<Vector> {
     let read = |text: &str| serde_json::from_str::<Vec<Vector>>(text).unwrap();
     let mut vectors = read(include_str!("../../../../../tests/vectors/signatures.json"));
-    vectors.extend(read(include_str!("../../../../../tests/vectors/relay.json")));
+    vectors.extend(read(include_str!(
+        "../../../../../tests/vectors/relay.json"
+    )));
     vectors
 }
 

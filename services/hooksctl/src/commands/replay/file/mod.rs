@@ -11,7 +11,7 @@ use crate::forwarding::{RetryingSender, SendOutcome};
 use crate::output::{counted, line, note, printable};
 use anyhow::{Context as _, Result};
 use hooks_filter::{Document, EventParts};
-use hooks_http1::forwarded_headers;
+use hooks_outgoing::forwarded_headers;
 use reader::{ExportReader, FileEvent};
 use serde_json::json;
 use std::collections::HashSet;
