@@ -9,7 +9,7 @@ use crate::options::{Options, Side};
 use crate::relay::{Testbed, start_each, stop};
 use crate::report::{ScenarioResults, Values, counted};
 use crate::tail_latency::percentiles;
-use hooks_core::server::raise_descriptors;
+use hooks_server::raise_descriptors;
 use std::net::SocketAddr;
 use std::slice;
 use std::time::{Duration, Instant};

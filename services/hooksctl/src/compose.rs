@@ -2,7 +2,7 @@
 
 use crate::platform::files::is_on_root_file_system;
 use hooks_core::Secret;
-use hooks_core::service::dev::{in_compose, is_development};
+use hooks_core::config::dev::{in_compose, is_development};
 use std::path::Path;
 use url::Url;
 

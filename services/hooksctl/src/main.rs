@@ -121,7 +121,7 @@ fn main() -> ExitCode {
 
 #[tokio::main]
 async fn run_parent() -> ExitCode {
-    hooks_core::net::https::install_tls_provider();
+    hooks_net::https::install_tls_provider();
     hooks_core::service::logging::start("hooksctl", log::LevelFilter::Warn);
 
     let cli = match Cli::try_parse() {

@@ -1,6 +1,6 @@
 //! Identifies processes. A process id alone is not enough, because the system reuses it.
 
-use hooks_core::service::dev::FOLDER;
+use hooks_core::config::dev::FOLDER;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::process::{Command, Stdio};

@@ -1,7 +1,7 @@
 //! Dependencies that tests can replace.
 
 use hooks_core::Clock;
-use hooks_core::telemetry::spans::Spans;
+use hooks_core::service::spans::Spans;
 use hooks_verify::Fetch;
 use std::sync::Arc;
 use std::time::Duration;

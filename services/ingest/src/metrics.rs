@@ -1,7 +1,7 @@
 //! Ingest's metrics. The number of series is bounded, because labels name only sources that exist,
 //! and the set of outcomes is fixed.
 
-use hooks_core::server::budget::MemoryBudget;
+use hooks_server::budget::MemoryBudget;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

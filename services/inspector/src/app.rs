@@ -9,18 +9,19 @@ use crate::state::{AppState, ProcessState};
 use crate::{alerts, http, routes};
 use actix_web::{App, web};
 use hooks_core::config::{ListenSetting, Service};
-use hooks_core::db::{self, ConnectionOptions, DatabaseTarget, Pool, Standby};
-use hooks_core::event::body_memory::DownloadMemory;
-use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
+use hooks_core::db::Standby;
 use hooks_core::secrets::sealed::Keyring;
-use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::admin::healthz;
+use hooks_core::service::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
-use hooks_core::tasks::restarting;
 use hooks_core::{Clock, ExposeSecret as _};
 use hooks_http1::destination::{Resolver, SystemResolver};
 use hooks_inspector_api::dev::DevSettings;
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, Pool};
+use hooks_server::body_memory::DownloadMemory;
+use hooks_server::{Server, ServerOptions};
+use hooks_telemetry::tasks::restarting;
 use parking_lot::RwLock;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -114,7 +115,7 @@ pub fn build(
     };
 
     let connections = config.inspector.max_connections - FIXED_CONNECTIONS;
-    let pool = db::pool(
+    let pool = hooks_postgres::pool(
         &target,
         ConnectionOptions::service(NAME),
         connections,
@@ -248,7 +249,8 @@ fn spawn_tasks(
 }
 
 async fn run_feed(state: &AppState, listen_target: Option<DatabaseTarget>) {
-    let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
+    let hints =
+        listen_target.map(|target| hooks_postgres::listen(target, "hooks-inspector listen").0);
     let feed = state.feed.clone().run(
         state.pool.clone(),
         state.live_sources.clone(),

@@ -31,7 +31,7 @@ mod sources;
 mod state;
 mod ui;
 
-use hooks_core::db::Sql;
+use hooks_postgres::Sql;
 
 /// Every statement that the inspector runs. Tests prepare each one as the inspector's role and
 /// check its plan.
@@ -60,7 +60,7 @@ pub fn statements() -> Vec<Sql> {
         hooks_inspector_api::store::restore::STATEMENTS,
         hooks_subscribe_api::duplicates::STATEMENTS,
         hooks_subscribe_api::revision::STATEMENTS,
-        hooks_core::event::stored_body::STATEMENTS,
+        hooks_core::db::stored_body::STATEMENTS,
         hooks_subscribe_api::event_days::STATEMENTS,
         hooks_ingest_api::store_problems::STATEMENTS,
     ];

@@ -41,21 +41,22 @@ use crate::work::identity::WorkerIdentity;
 use crate::work::list::WorkList;
 use actix_web::web;
 use hooks_core::config::{ListenSetting, Service};
-use hooks_core::db::{
-    self, ChangeHint, ConnectionOptions, DatabaseTarget, ListenState, Pool, ReconnectingConnection,
-};
-use hooks_core::secrets::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
+use hooks_core::db::ChangeHint;
 use hooks_core::secrets::sealed::Keyring;
-use hooks_core::server::{Server, ServerOptions};
 use hooks_core::service::admin;
+use hooks_core::service::key_check::{KeyCheck, NeededSecrets, SECRET_KEYS};
+use hooks_core::service::spans::Spans;
 use hooks_core::service::{self, Addresses, ReloadOutcome, ServiceRuntime, StartError};
 use hooks_core::sources::LiveSources;
-use hooks_core::tasks::restarting;
-use hooks_core::telemetry::spans::Spans;
 use hooks_core::{ExposeSecret as _, FieldError};
 use hooks_http1::DnsCache;
 use hooks_outgoing::script::Runner;
+use hooks_postgres::{
+    ConnectionOptions, DatabaseTarget, ListenState, Pool, ReconnectingConnection,
+};
 use hooks_push_api::declared;
+use hooks_server::{Server, ServerOptions};
+use hooks_telemetry::tasks::restarting;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
@@ -170,7 +171,7 @@ pub async fn build(
     let worker_config = watch::Sender::new(Arc::new(worker_config));
     let schedule = watch::Sender::new(Arc::new(MaintenanceSchedule::new(&config)?));
 
-    hooks_core::server::raise_descriptors();
+    hooks_server::raise_descriptors();
     let pool = connection_pool(&target, &config);
     let (mut runtime, listener) = ServiceRuntime::start(
         Service::PushWorker,
@@ -256,7 +257,7 @@ pub async fn build(
 fn connection_pool(target: &DatabaseTarget, config: &PushConfig) -> Pool {
     let size = config.push.max_connections - FIXED_SESSIONS;
     let options = ConnectionOptions::service(APPLICATION);
-    db::pool(target, options, size, POOL_TIMEOUT)
+    hooks_postgres::pool(target, options, size, POOL_TIMEOUT)
 }
 
 /// Creates the session of the claimer or the recorder, which plans each statement only once.
@@ -525,7 +526,7 @@ fn start_listening(
     let Some(target) = config.listen_target()? else {
         return Ok(ListenState::default());
     };
-    let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
+    let (mut hints, state) = hooks_postgres::listen(target, "hooks-push-worker-listen");
 
     tokio::spawn(restarting("notifications", async move || {
         loop {

@@ -5,7 +5,7 @@ use crate::attempt::config::WrapSender;
 use hooks_core::Clock;
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::service::StartError;
-use hooks_core::telemetry::spans::Spans;
+use hooks_core::service::spans::Spans;
 use hooks_http1::destination::{Resolver, SystemResolver};
 use std::sync::Arc;
 

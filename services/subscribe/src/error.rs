@@ -5,7 +5,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header;
 use actix_web::{HttpResponse, ResponseError};
 use hooks_core::FieldError;
-use hooks_core::db::{FailureKind, StoreError};
+use hooks_postgres::{FailureKind, StoreError};
 use hooks_subscribe_api::forward::MAX_REPORT_BYTES;
 
 /// `Retry-After` of a 503, in seconds.

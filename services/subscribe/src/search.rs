@@ -6,13 +6,13 @@ use crate::frame::{MessageKind, message};
 use crate::store::{self, ListPage, ListedEvent, StoredEvent};
 use futures_util::stream::{self, StreamExt as _};
 use hooks_core::api::SearchHint;
-use hooks_core::db::Connection;
 use hooks_core::event::Event;
-use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
 use hooks_filter::{
     Document, EventSearch, Filter, Hint, RecentEvents, SampleEvent, SearchableEvent,
 };
+use hooks_postgres::Connection;
+use hooks_server::body_memory;
 use hooks_subscribe_api::ListQuery;
 use hooks_subscribe_api::export::{OpenLine, open_line};
 use hooks_verify::Locations;

@@ -4,8 +4,8 @@
 use crate::hub::Hub;
 use crate::registry::{CutReason, ReadProgress, Registry};
 use crate::store::{self, Database, Token};
-use hooks_core::db::StoreError;
-use hooks_core::tasks::restarting;
+use hooks_postgres::StoreError;
+use hooks_telemetry::tasks::restarting;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

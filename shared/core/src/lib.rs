@@ -1,21 +1,25 @@
-//! Code that at least two of the services need (ADR 9).
+//! What the services must agree on (ADR 9).
+//!
+//! The modules that need a database or a web server are behind the feature `service`, so that the
+//! `api` crates depend on neither.
 
 pub mod api;
 pub mod config;
-pub mod db;
 pub mod event;
-pub mod metrics;
-pub mod net;
 pub mod secrets;
-pub mod server;
-pub mod service;
-pub mod sources;
-pub mod tasks;
-pub mod telemetry;
 pub mod timing;
 
-pub use api::FieldError;
+#[cfg(feature = "service")]
+pub mod db;
+#[cfg(feature = "service")]
+pub mod metrics;
+#[cfg(feature = "service")]
+pub mod service;
+#[cfg(feature = "service")]
+pub mod sources;
+
 pub use config::Config;
+pub use hooks_input::FieldError;
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use timing::clock::Clock;
 pub use timing::timestamp::Timestamp;

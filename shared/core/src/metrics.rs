@@ -8,7 +8,7 @@ use std::hash::Hash;
 
 // For the macro.
 #[doc(hidden)]
-pub use crate::telemetry::metrics::Metrics;
+pub use hooks_telemetry::metrics::Metrics;
 
 /// Defines a struct of metrics. Each is registered under the name of its field, with the help text
 /// before it. A metric starts with `Default`, or with the value after `=`. Put `#[unstable]` before

@@ -10,8 +10,8 @@ use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::{self, note};
 use anyhow::Result;
-use hooks_core::net::remote::is_loopback;
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_net::remote::is_loopback;
 use url::Url;
 
 /// Global options. Each has a variable, so that scripts and shells set it once.

@@ -1,8 +1,8 @@
 //! Parses the lifetime of tokens and invites (`--expires-in`).
 
 use hooks_core::FieldError;
-use hooks_core::config::parse_duration;
 use hooks_core::secrets::token;
+use hooks_input::duration;
 use hooks_inspector_api::invite;
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub fn parse_for_invite(text: &str) -> Result<Duration, FieldError> {
 /// Parses a lifetime. A lifetime above the maximum is an error, because the server would silently
 /// shorten it.
 fn parse_up_to(text: &str, max_lifetime: Duration) -> Result<Duration, FieldError> {
-    let lifetime = parse_duration(text)?;
+    let lifetime = duration::parse(text)?;
 
     if lifetime < MIN_LIFETIME {
         return Err("must be at least 1m".into());

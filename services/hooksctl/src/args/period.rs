@@ -2,9 +2,9 @@
 
 use crate::error::CommandError;
 use crate::output::{note, zoned_time};
-use hooks_core::config::parse_duration;
 use hooks_core::timing::period;
 use hooks_core::{FieldError, Timestamp};
+use hooks_input::duration;
 use hooks_push_api::settings::StartPosition;
 use time::macros::format_description;
 use time::{Date, Duration, OffsetDateTime, PrimitiveDateTime, Time, UtcOffset};
@@ -96,7 +96,7 @@ pub fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
         return Err(format!("{EXPECTED}; event numbers go with --after and --before").into());
     }
 
-    let at = match parse_duration(text).or_else(|_| period::parse(text)) {
+    let at = match duration::parse(text).or_else(|_| period::parse(text)) {
         Ok(ago) => OffsetDateTime::now_utc() - ago,
         Err(_) => calendar_time(&text.to_ascii_uppercase()).ok_or(EXPECTED)?,
     };

@@ -12,9 +12,9 @@ use crate::forwarding::{
 };
 use crate::output::{Screen, printable, quoted, stdout_is_terminal};
 use anyhow::Result;
-use hooks_core::config::parse_duration;
 use hooks_core::{FieldError, Secret};
 use hooks_filter::Filter;
+use hooks_input::duration;
 use hooks_outgoing::script::Runner;
 use hooks_outgoing::{RequestPlan, Signing};
 use hooks_push_api::settings::NewSubscription;
@@ -324,7 +324,7 @@ fn is_in_environment(server: &str) -> bool {
 }
 
 fn parse_attempt_timeout(text: &str) -> Result<Duration, FieldError> {
-    let timeout = parse_duration(text)?;
+    let timeout = duration::parse(text)?;
     if timeout < MIN_ATTEMPT_TIMEOUT {
         return Err("must be at least 10ms".into());
     }

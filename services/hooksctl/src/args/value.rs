@@ -2,8 +2,8 @@
 
 use crate::error::CommandError;
 use hooks_core::config::parse_yaml;
-use hooks_core::secrets::secret_file;
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_input::secret_file;
 use hooks_push_api::encrypted::Headers;
 use hooks_verify::{preset, unknown_preset};
 use serde_json::Value;

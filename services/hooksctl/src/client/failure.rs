@@ -54,7 +54,7 @@ impl From<&reqwest::Error> for NoResponse {
         // HTTP.
         let is_not_http = error.is_request() && !error.is_connect() && !error.is_timeout();
 
-        match hooks_core::net::tls_error::rustls_error(error) {
+        match hooks_net::tls_error::rustls_error(error) {
             Some(rustls::Error::InvalidMessage(_)) => Self::WrongScheme,
             Some(_) => Self::Tls,
             None if is_plain && is_not_http => Self::WrongScheme,
@@ -111,14 +111,14 @@ pub fn no_response(endpoint: &Endpoint, kind: NoResponse, cause: &str) -> Comman
 
 /// Describes the innermost error. The outer ones only repeat the URL.
 pub fn cause(error: &reqwest::Error) -> String {
-    hooks_core::net::tls_error::root_cause(error, error.url())
+    hooks_net::tls_error::root_cause(error, error.url())
 }
 
 impl Endpoint {
     /// The message for a redirect, which hooksctl never follows.
     pub fn redirects(&self, status: u16, location: Option<&str>) -> String {
         let target = match location {
-            Some(location) => printable(&hooks_core::net::redirect::target(location)),
+            Some(location) => printable(&hooks_net::redirect::target(location)),
             None => "nowhere".to_owned(),
         };
         let name = self.service.name();

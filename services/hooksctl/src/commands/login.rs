@@ -12,10 +12,10 @@ use crate::output::fields::{facts, json_line, time};
 use crate::output::wording::visible_sources;
 use crate::output::{Colour, Hint, Paint, Screen, note, printable, with_commands};
 use anyhow::Result;
-use hooks_core::net::remote::is_loopback;
-use hooks_core::net::untrusted_url;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::accounts::{PairingCodes, StartPairingRequest};
+use hooks_net::remote::is_loopback;
+use hooks_net::untrusted_url;
 use std::time::Duration;
 use url::Url;
 

@@ -6,7 +6,7 @@ use crate::database::roles::RoleOptions;
 use crate::error::CommandError;
 use crate::output::hooksctl;
 use anyhow::Result;
-use hooks_core::db::{Connection, ConnectionOptions};
+use hooks_postgres::{Connection, ConnectionOptions};
 
 /// Migrate the database to the newest schema
 ///

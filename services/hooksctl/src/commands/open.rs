@@ -9,7 +9,7 @@ use crate::output::{Hint, hooksctl, line, note, printable, with_commands};
 use crate::platform::HAS_DEV;
 use anyhow::{Context as _, Result};
 use hooks_core::ExposeSecret as _;
-use hooks_core::service::dev::in_compose;
+use hooks_core::config::dev::in_compose;
 use hooks_inspector_api::dev::DevSettings;
 use serde_json::json;
 

@@ -12,7 +12,7 @@ use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use hooks_core::service::dev::in_compose;
+use hooks_core::config::dev::in_compose;
 use serde::Serialize;
 use std::net::{Ipv4Addr, Ipv6Addr, TcpListener};
 use textwrap::core::{Word, break_words};

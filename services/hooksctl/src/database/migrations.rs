@@ -5,9 +5,11 @@ use super::roles::{PasswordLookup, RoleOptions, Roles, password_variable};
 use super::{conversion, sequences, store};
 use crate::error::CommandError;
 use anyhow::{Context, Result, bail};
-use hooks_core::db::{Connection, SCHEMA_VERSION, SchemaState, check_schema, describe};
-use hooks_core::secrets::secret_file;
-use hooks_core::{ExposeSecret as _, Secret, query};
+use hooks_core::db::{SCHEMA_VERSION, SchemaState, check_schema};
+use hooks_core::{ExposeSecret as _, Secret};
+use hooks_input::secret_file;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, describe};
 use refinery_core::{Migration, Runner};
 
 /// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.

@@ -15,11 +15,12 @@ use crate::output::{Hint, hooksctl, with_commands};
 use crate::platform::non_empty_variable;
 use anyhow::Result;
 use hooks_core::Secret;
-use hooks_core::db::{
-    Connection, ConnectionOptions, DatabaseTarget, FailureKind, SchemaState, check_schema,
-    connect as open, describe, failure_kind,
-};
+use hooks_core::db::{SchemaState, check_schema};
 use hooks_core::secrets::sealed::{KEYS_FILE_VARIABLE, KEYS_VARIABLE, Keyring};
+use hooks_postgres::{
+    Connection, ConnectionOptions, DatabaseTarget, FailureKind, connect as open, describe,
+    failure_kind,
+};
 use std::path::PathBuf;
 
 /// The database URL from `HOOKS_DATABASE_URL`, or that of the database that `hooksctl dev` runs in

@@ -3,8 +3,8 @@
 
 use super::{statement_error, store};
 use anyhow::{Result, bail};
-use hooks_core::db::{Connection, FailureKind, failure_kind, transaction};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FailureKind, failure_kind, transaction};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -2,9 +2,9 @@
 
 use super::{statement_error, store};
 use anyhow::Result;
-use hooks_core::db::Connection;
-use hooks_core::query;
 use hooks_inspector_api::audit::AuditAction;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 
 /// Tells the user that [`raise_numbers`] has succeeded.
 pub const RAISED: &str = "every source's numbers were raised above all that were used";

@@ -6,8 +6,9 @@ use super::{restore, statement_error, store};
 use crate::error::CommandError;
 use crate::output::{counted, hooksctl, with_commands};
 use anyhow::Result;
-use hooks_core::db::{Connection, transaction};
-use hooks_core::{ExposeSecret as _, Secret, query};
+use hooks_core::{ExposeSecret as _, Secret};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use tokio_postgres::error::SqlState;
 
 /// The login roles, without their prefix.

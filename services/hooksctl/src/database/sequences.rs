@@ -3,8 +3,8 @@
 
 use super::{statement_error, store};
 use anyhow::Result;
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 
 /// A row of `sequences.sql`.
 #[derive(FromRow)]

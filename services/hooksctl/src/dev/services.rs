@@ -8,7 +8,7 @@ use super::supervisor::{ConfigChange, LaunchPlan, ServiceAddresses, Supervisor};
 use crate::error::CommandError;
 use anyhow::{Context, Result, anyhow, bail};
 use hooks_core::Secret;
-use hooks_core::service::dev::FOLDER;
+use hooks_core::config::dev::FOLDER;
 use hooks_inspector_api::dev::{INGEST_URL, SUBSCRIBE_URL};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -74,7 +74,7 @@ impl AttemptResult {
                  webhook's path from signing in; if the handler has moved, change --to",
             ),
             AttemptResult::NoResponse(TargetError::Tls(_, error))
-                if hooks_core::net::tls_error::is_certificate_rejected(error) =>
+                if hooks_net::tls_error::is_certificate_rejected(error) =>
             {
                 Some(
                     "to trust its certificate, give it with --cacert FILE, or --insecure for one \

@@ -6,7 +6,7 @@ use super::{
     with_commands,
 };
 use crate::platform::shell;
-use hooks_core::service::dev::COMPOSE_HOST;
+use hooks_core::config::dev::COMPOSE_HOST;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::{
@@ -333,7 +333,7 @@ impl fmt::Display for RequestResult<'_> {
 
 /// Host and port of a URL.
 fn authority(url: &str) -> Option<String> {
-    let url = hooks_core::net::untrusted_url::parse(url).ok()?;
+    let url = hooks_net::untrusted_url::parse(url).ok()?;
     let host = url.host_str()?;
     match url.port() {
         Some(port) => Some(format!("{host}:{port}")),

@@ -2,7 +2,10 @@
 //! for users.
 
 use hooks_core::FieldError;
-use hooks_core::config::{ConfigTable, Env, parse_duration, parse_size};
+use hooks_core::config::ConfigTable;
+use hooks_input::duration;
+use hooks_input::size;
+use hooks_input::variables::Env;
 use std::time::Duration;
 
 // The defaults and limits that the configuration reference documents.
@@ -89,7 +92,7 @@ impl IngestSettings {
             return Ok(self.byte_budget);
         }
 
-        match parse_size(&text) {
+        match size::parse(&text) {
             Ok(size) if size >= MIN_BYTE_BUDGET => Ok(size.min(self.byte_budget)),
             _ => Err("set HOOKS_MAX_BODY_SIZE to a size of at least 1MiB, such as 25MiB".into()),
         }
@@ -101,7 +104,7 @@ fn parse_hold_for(text: &str) -> Result<HoldFor, FieldError> {
         return Ok(HoldFor::Off);
     }
 
-    let duration = parse_duration(text)?;
+    let duration = duration::parse(text)?;
     if duration < MIN_HOLD_FOR {
         return Err(format!("`{text}` is too short: use at least 1s, or `off`").into());
     }

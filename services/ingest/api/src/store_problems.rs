@@ -1,10 +1,10 @@
 //! Why ingest cannot store events, for the overview and `hooksctl doctor`.
 
-use hooks_core::db::Connection;
-use hooks_core::query;
 use hooks_core::text_enum;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     PROBLEMS = "select problem from hooks_relay.store_problems order by problem";
 }
 

@@ -1,7 +1,7 @@
 //! Divides `ingest.max_connections` among the parts of the service.
 
-use hooks_core::db::{self, ConnectionOptions, DatabaseTarget, Pool};
 use hooks_ingest_api::config::IngestSettings;
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, Pool};
 use std::time::Duration;
 
 /// The number of connections outside writers and pools: one for NOTIFY, and one for recovery.
@@ -58,5 +58,5 @@ impl Connections {
 
 fn pool(target: &DatabaseTarget, application_name: &'static str, size: u32) -> Pool {
     let options = ConnectionOptions::service(application_name);
-    db::pool(target, options, size, CONNECTION_WAIT)
+    hooks_postgres::pool(target, options, size, CONNECTION_WAIT)
 }

@@ -6,7 +6,6 @@
 
 use actix_web::web::Data;
 use actix_web::{HttpRequest, HttpResponse};
-use hooks_core::server;
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -41,7 +40,7 @@ pub async fn respond(request: HttpRequest, probes: Data<ProxyProbes>) -> HttpRes
     let mut state = probes.0.lock();
     if state.is_closed {
         // Caddy repeats a request only if it gets no response.
-        server::disconnect(&request);
+        hooks_server::disconnect(&request);
         return HttpResponse::ServiceUnavailable().finish();
     }
 

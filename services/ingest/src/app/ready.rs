@@ -3,10 +3,10 @@
 
 use crate::sources::rows::SourceRows;
 use crate::store::partitions;
-use hooks_core::db::{Pool, StoreError};
-use hooks_core::secrets::key_check::SECRET_KEYS;
-use hooks_core::tasks::restarting;
-use hooks_core::telemetry::readiness::Readiness;
+use hooks_core::service::key_check::SECRET_KEYS;
+use hooks_postgres::{Pool, StoreError};
+use hooks_telemetry::readiness::Readiness;
+use hooks_telemetry::tasks::restarting;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

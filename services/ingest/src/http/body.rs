@@ -4,7 +4,7 @@
 use crate::http::error::IngestError;
 use actix_web::web::{Bytes, Payload};
 use futures_util::StreamExt;
-use hooks_core::server::budget::{OutOfMemory, Reservation};
+use hooks_server::budget::{OutOfMemory, Reservation};
 use memmap2::{MmapMut, MmapOptions};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};

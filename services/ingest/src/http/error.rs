@@ -4,9 +4,9 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{ALLOW, RETRY_AFTER, WWW_AUTHENTICATE};
 use hooks_core::FieldError;
-use hooks_core::server::budget::OutOfMemory;
-use hooks_core::telemetry::logging::printable;
 use hooks_ingest_api::config::MAX_BODY_SIZE_ADVICE;
+use hooks_server::budget::OutOfMemory;
+use hooks_telemetry::logging::printable;
 use hooks_verify::Reason;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Sends requests to providers, to fetch their public keys and to confirm handshakes. The host is
 //! not checked here, because the verifier has either checked it or taken it from `hooks.yaml`.
 
-use hooks_core::net::https;
 use hooks_core::service::StartError;
+use hooks_net::https;
 use hooks_verify::{Fetch, FetchError, FetchFuture, FetchRequest};
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ impl HttpFetch {
 
         let mut response = outgoing.send().await.map_err(describe)?;
         if !response.status().is_success() {
-            let note = hooks_core::net::redirect::note(
+            let note = hooks_net::redirect::note(
                 response.status().as_u16(),
                 response.headers().get("location"),
             );
@@ -80,7 +80,7 @@ impl HttpFetch {
 /// can contain a token.
 pub(crate) fn describe(error: reqwest::Error) -> String {
     let url = error.url().cloned();
-    hooks_core::net::tls_error::failed_request(&error.without_url(), url.as_ref())
+    hooks_net::tls_error::failed_request(&error.without_url(), url.as_ref())
 }
 
 impl Fetch for HttpFetch {

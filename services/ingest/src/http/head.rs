@@ -2,8 +2,8 @@
 //! head keeps the headers' order and spelling, so it is preferred if it agrees with what actix
 //! parsed.
 
-use hooks_core::server::MAX_HEADERS;
 use hooks_ingest_api::cookies;
+use hooks_server::MAX_HEADERS;
 use hooks_verify::Header;
 
 /// The head as actix parsed it. Verification uses only this version.

@@ -9,8 +9,8 @@ use crate::intake::state::Ingest;
 use crate::side_tasks::rejected::{RejectionCause, RequestCopy};
 use crate::sources::senders::ApparentSender;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use hooks_core::server::{HeadError, MAX_HEADERS};
 use hooks_core::service::logging::target;
+use hooks_server::{HeadError, MAX_HEADERS};
 use hooks_verify::OwnedRequest;
 
 /// How many bytes of a head are searched for the source: enough for a method, a host and a source's

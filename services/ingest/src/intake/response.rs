@@ -12,8 +12,8 @@ use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse};
 use hooks_core::event::{SAMPLE_HEADER, ids};
 use hooks_core::service::logging::target;
-use hooks_core::telemetry::log_limit::LogLimit;
 use hooks_core::timing::clock::Clock;
+use hooks_telemetry::log_limit::LogLimit;
 use log::Level;
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@
 use crate::store::event::NewEvent;
 use crate::writer::StoreOutcome;
 use hooks_core::event::decode_headers;
-use hooks_core::telemetry::spans::{Operation, Spans, TraceContext};
+use hooks_core::service::spans::{Operation, Spans, TraceContext};
 use std::sync::Arc;
 use time::OffsetDateTime;
 

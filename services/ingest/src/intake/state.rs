@@ -9,12 +9,11 @@ use crate::store::event::NewEvent;
 use crate::store::tokens::PublishTokens;
 use crate::writer::{EventOrigin, StoreOutcome, WriterPool};
 use actix_web::HttpRequest;
-use hooks_core::server;
-use hooks_core::server::budget::{MemoryBudget, Reservation};
 use hooks_core::service::logging::target;
-use hooks_core::telemetry::spans::Spans;
+use hooks_core::service::spans::Spans;
 use hooks_core::timing::clock::Clock;
 use hooks_ingest_api::config::IngestSettings;
+use hooks_server::budget::{MemoryBudget, Reservation};
 use ipnet::IpNet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -46,7 +45,7 @@ pub struct Ingest {
 impl Ingest {
     /// The sender's address. `X-Forwarded-For` counts only if it comes from a trusted proxy.
     pub fn sender(&self, request: &HttpRequest) -> Option<IpAddr> {
-        server::sender(request, &self.trusted_proxies)
+        hooks_server::sender(request, &self.trusted_proxies)
     }
 
     /// Stores an event like [`WriterPool::store`], and also records metrics and a trace span that

@@ -10,8 +10,8 @@ pub use summary::OutageOutcome;
 
 use crate::metrics::{Metrics, OutcomeLabel};
 use hooks_core::Clock;
-use hooks_core::db::{DatabaseTarget, FailureKind, StoreError};
 use hooks_ingest_api::store_problems::StoreProblem;
+use hooks_postgres::{DatabaseTarget, FailureKind, StoreError};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -7,12 +7,13 @@ use crate::sources::CurrentSources;
 use crate::store;
 use crate::store::notifier::Notifier;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{self, Connection, ConnectionOptions, DatabaseTarget, Pool, StoreError};
+use hooks_core::db;
 use hooks_core::event::ids;
-use hooks_core::query;
-use hooks_core::tasks::restarting;
-use hooks_core::telemetry::readiness::Readiness;
 use hooks_ingest_api::store_problems::StoreProblem;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, Pool, StoreError};
+use hooks_telemetry::readiness::Readiness;
+use hooks_telemetry::tasks::restarting;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -128,7 +129,7 @@ impl OutageReporter {
         let session = match session {
             Some(session) => session,
             None => {
-                db::connect_allowing_read_only(
+                hooks_postgres::connect_allowing_read_only(
                     &self.direct,
                     &ConnectionOptions::service("hooks-ingest"),
                 )

@@ -12,11 +12,11 @@ use actix_web::http::header::AUTHORIZATION;
 use actix_web::web::{Bytes, Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::{Abortable, join_all};
+use hooks_core::FieldError;
 use hooks_core::event::ids;
-use hooks_core::net::remote;
 use hooks_core::secrets::token;
-use hooks_core::{FieldError, server};
 use hooks_ingest_api::publish::{PublishRequest, PublishResponse};
+use hooks_net::remote;
 use std::collections::HashMap;
 use std::time::Instant;
 
@@ -28,7 +28,7 @@ pub async fn publish(request: HttpRequest, payload: Payload, ingest: Data<Ingest
     let name = request.match_info().get("source").unwrap_or_default();
     let result = ingest.publish(&request, payload, name).await;
 
-    let raw_head = server::take_head(&request);
+    let raw_head = hooks_server::take_head(&request);
     ingest.respond(&request, name, raw_head.as_deref(), result)
 }
 
@@ -63,7 +63,7 @@ impl Ingest {
             .await
             .unwrap_or(Err(IngestError::NoCapacity))?;
         memory.protect()?;
-        server::trust(request);
+        hooks_server::trust(request);
 
         // An envelope is a copy of its event's data.
         if source.envelope {

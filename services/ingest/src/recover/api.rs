@@ -3,8 +3,8 @@
 
 use super::redirects::{self, MovedPath};
 use hooks_core::config::RecoverSettings;
-use hooks_core::db::StoreError;
-use hooks_core::net::{redirect, retry_after};
+use hooks_net::{redirect, retry_after};
+use hooks_postgres::StoreError;
 use reqwest::header::{CONTENT_LENGTH, HeaderMap};
 use reqwest::{Method, StatusCode, Url};
 use serde::Serialize;

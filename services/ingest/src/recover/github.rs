@@ -4,8 +4,8 @@
 use super::api::{DeliveryPage, ProviderApi, ProviderDelivery, StopReason, WebhookSettings};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hooks_core::net::untrusted_url;
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_net::untrusted_url;
 use reqwest::Method;
 use reqwest::header::{HeaderMap, LINK};
 use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};

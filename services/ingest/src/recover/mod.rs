@@ -22,15 +22,14 @@ use api::{ProviderApi, StopReason, WebhookSettings};
 use futures_util::FutureExt as _;
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::{RecoverSettings, RecoveryProvider, SYSTEM_SOURCE};
-use hooks_core::db::{
-    Connection, ConnectionOptions, DatabaseTarget, StoreError, connect, notify_or_log,
-};
+use hooks_core::db::notify_or_log;
 use hooks_core::event::ids;
-use hooks_core::net::https;
-use hooks_core::net::remote::is_loopback;
-use hooks_core::query;
 use hooks_core::service::StartError;
 use hooks_ingest_api::recovery::RecoveryReport;
+use hooks_net::https;
+use hooks_net::remote::is_loopback;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, StoreError, connect};
 use pause::Pause;
 use run::{RecoveryPass, RecoveryRun};
 use serde_json::{Value, json};

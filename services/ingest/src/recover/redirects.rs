@@ -1,7 +1,7 @@
 //! Decides which redirects of a provider's API to follow. GitHub redirects the requests for a
 //! repository that was renamed or transferred.
 
-use hooks_core::net::untrusted_url;
+use hooks_net::untrusted_url;
 use reqwest::{StatusCode, Url};
 
 /// Where to repeat a request that was sent to `from`. None if the response is no redirect, or leads

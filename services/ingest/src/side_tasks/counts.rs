@@ -8,9 +8,9 @@
 
 use crate::sources::senders::ApparentSender;
 use crate::store;
-use hooks_core::db::{Connection, Pool, StoreError};
-use hooks_core::query;
-use hooks_core::tasks::restarting;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, Pool, StoreError};
+use hooks_telemetry::tasks::restarting;
 use hooks_verify::SignatureCheck;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;

@@ -4,9 +4,10 @@
 
 use crate::store;
 use crate::store::event::Redelivery;
-use hooks_core::db::{Pool, StoreError, notify_or_log};
-use hooks_core::query;
-use hooks_core::tasks::restarting;
+use hooks_core::db::notify_or_log;
+use hooks_postgres::query;
+use hooks_postgres::{Pool, StoreError};
+use hooks_telemetry::tasks::restarting;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;

@@ -3,10 +3,10 @@
 //! sent before the handshake is recorded.
 
 use crate::store;
-use hooks_core::db::{Pool, describe};
-use hooks_core::query;
-use hooks_core::tasks::restarting;
-use hooks_core::telemetry::log_limit::LogLimit;
+use hooks_postgres::query;
+use hooks_postgres::{Pool, describe};
+use hooks_telemetry::log_limit::LogLimit;
+use hooks_telemetry::tasks::restarting;
 use hooks_verify::{Fetch, FetchError, FetchRequest};
 use log::Level;
 use std::sync::Arc;

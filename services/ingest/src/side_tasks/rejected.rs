@@ -6,11 +6,12 @@
 use crate::http::head::CapturedHead;
 use crate::sources::{CurrentSources, ReadySource};
 use crate::store;
-use hooks_core::db::{Pool, StoreError, describe};
+use hooks_core::Secret;
 use hooks_core::event::{SAMPLE_HEADER, encode_headers, header};
-use hooks_core::tasks::restarting;
 use hooks_core::timing::clock::Clock;
-use hooks_core::{Secret, query};
+use hooks_postgres::query;
+use hooks_postgres::{Pool, StoreError, describe};
+use hooks_telemetry::tasks::restarting;
 use hooks_verify::doctor::{self, Case, Diagnosis};
 use hooks_verify::{OwnedRequest, Rejection, mask};
 use parking_lot::Mutex;

@@ -4,11 +4,11 @@
 use super::{CapturedSecret, ReadySource};
 use crate::http::error::IngestError;
 use hooks_core::config::Source;
-use hooks_core::db::{Connection, StoreError};
 use hooks_core::service::logging::target;
 use hooks_core::sources::{LiveSources, SourceEntry, SourcesSnapshot};
-use hooks_core::telemetry::logging::printable;
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_postgres::{Connection, StoreError};
+use hooks_telemetry::logging::printable;
 use hooks_verify::KeyStore;
 use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, HashMap};

@@ -4,9 +4,9 @@
 use super::{CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
 use hooks_core::config::Config;
-use hooks_core::db::{Connection, Pool, StoreError};
-use hooks_core::query;
 use hooks_core::sources::RecordedRetentions;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, Pool, StoreError};
 use hooks_verify::Locations;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;

@@ -5,11 +5,12 @@
 
 use crate::sources::{CapturedSecret, CurrentSources, ReadySource, ServedSource, Sources};
 use crate::store;
-use hooks_core::db::{Connection, FromRow, Pool, StoreError};
-use hooks_core::secrets::key_check::{ACCEPT_VARIABLE, KeyCheck};
 use hooks_core::secrets::sealed::{Keyring, SecretLocation};
-use hooks_core::{ExposeSecret as _, Secret, query};
+use hooks_core::service::key_check::{ACCEPT_VARIABLE, KeyCheck};
+use hooks_core::{ExposeSecret as _, Secret};
 use hooks_ingest_api::HANDSHAKE_WINDOW;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, Pool, StoreError};
 use hooks_verify::Renewer;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -6,10 +6,10 @@ pub(crate) mod partitions;
 pub mod recovery;
 pub(crate) mod tokens;
 
-use hooks_core::db::Sql;
 use hooks_core::timing::day::Day;
+use hooks_postgres::Sql;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     pub LOCK_HEADS = include_str!("lock_heads.sql");
     pub APPEND = include_str!("append.sql");
 
@@ -178,7 +178,7 @@ pub fn append_once(days: &[Day]) -> String {
         .map(|day| day.0.to_string())
         .unwrap_or_default();
 
-    hooks_core::db::with_name(APPEND_ONCE.name, APPEND_ONCE.text)
+    hooks_postgres::with_name(APPEND_ONCE.name, APPEND_ONCE.text)
         .replace("{candidates}", &searches.join(" union all "))
         .replace("{today}", &today)
 }

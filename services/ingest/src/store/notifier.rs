@@ -2,11 +2,10 @@
 //! connection, because a transaction with a NOTIFY holds a cluster-wide lock until its commit is
 //! flushed, which would make the writers wait for one another.
 
-use hooks_core::db::{
-    ConnectionOptions, DatabaseTarget, ReconnectingConnection, StoreError, notify,
-};
-use hooks_core::tasks::restarting;
-use hooks_core::timing::backoff::ReconnectBackoff;
+use hooks_core::db::notify;
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, ReconnectingConnection, StoreError};
+use hooks_telemetry::tasks::restarting;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};

@@ -1,7 +1,7 @@
 //! The statements that recover missed events from providers. Here, a *delivery* is a webhook that
 //! the provider has sent or tried to send. `recover/mod.rs` explains runs and passes.
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Tries to take the lock that every run of source `$name` needs. The lock's first number is
     /// "recv" in ASCII.
     pub LOCK = "select pg_try_advisory_lock(1919247222, hashtext($name)) as locked";

@@ -1,9 +1,9 @@
 //! Checks publish tokens. Every request queries the database, so a revocation applies immediately.
 
 use crate::store;
-use hooks_core::db::{Pool, StoreError};
-use hooks_core::query;
 use hooks_core::secrets::token;
+use hooks_postgres::query;
+use hooks_postgres::{Pool, StoreError};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;

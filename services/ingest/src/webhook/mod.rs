@@ -16,10 +16,9 @@ use actix_web::http::header::HeaderName;
 use actix_web::web::{Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::Abortable;
-use hooks_core::net::remote;
-use hooks_core::server;
-use hooks_core::server::budget::Reservation;
-use hooks_core::telemetry::log_limit::LogLimit;
+use hooks_net::remote;
+use hooks_server::budget::Reservation;
+use hooks_telemetry::log_limit::LogLimit;
 use hooks_verify::{
     Ack, ChallengeResponse, DuplicatePolicy, Reason, Rejection, Verdict, VerifiedEvent,
 };
@@ -38,7 +37,7 @@ const SEQUENCE_HEADER: HeaderName = HeaderName::from_static("x-hooks-sequence");
 /// Handles a request with any method.
 pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>) -> HttpResponse {
     let name = source_name(&request);
-    let raw_head = server::take_head(&request);
+    let raw_head = hooks_server::take_head(&request);
 
     let result = match ingest.sources.find(name) {
         Ok(source) => {
@@ -101,7 +100,7 @@ struct RejectIfDisplaced<'a> {
 impl Drop for RejectIfDisplaced<'_> {
     fn drop(&mut self) {
         let request = self.request;
-        if !server::was_displaced(request.http) {
+        if !hooks_server::was_displaced(request.http) {
             return;
         }
 
@@ -151,7 +150,7 @@ impl Ingest {
             }
             Verdict::Ok(verified) => {
                 check_hops(&checked.incoming)?;
-                server::trust(request.http);
+                hooks_server::trust(request.http);
 
                 let verified = verified.clone();
                 self.store(request, checked, verified, memory).await
@@ -352,7 +351,7 @@ fn may_be_event(checked: &CheckedRequest) -> bool {
 
 /// Rejects an event that is in a loop of relays.
 fn check_hops(incoming: &IncomingRequest) -> Result<(), IngestError> {
-    let hops = hooks_core::net::hops::hops(&incoming.headers);
+    let hops = hooks_core::event::hops::hops(&incoming.headers);
     if hops >= MAX_HOPS {
         return Err(IngestError::Loop { hops });
     }

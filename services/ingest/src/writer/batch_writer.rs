@@ -13,12 +13,12 @@ use crate::outage::OutageOutcome;
 use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
 use crate::store::{self, partitions};
-use hooks_core::db::{
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::query;
+use hooks_postgres::{
     Connection, ConnectionOptions, FailureKind, IDLE_LIMIT, ReconnectingConnection, StoreError,
     describe, failure_kind,
 };
-use hooks_core::query;
-use hooks_core::timing::backoff::ReconnectBackoff;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

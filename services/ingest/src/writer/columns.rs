@@ -3,8 +3,8 @@
 use super::StoreJob;
 use crate::store::event::{EventVariant, NewEvent};
 use crate::store::{APPEND, APPEND_ONCE};
-use hooks_core::db::named::Parameter;
-use hooks_core::params;
+use hooks_postgres::named::Parameter;
+use hooks_postgres::params;
 use hooks_verify::Endpoint;
 use std::net::IpAddr;
 use time::OffsetDateTime;

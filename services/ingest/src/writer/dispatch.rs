@@ -7,7 +7,7 @@ use super::queue::{JobBatch, JobQueue};
 use super::{StoreJob, WriterSettings};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use hooks_core::db::IDLE_LIMIT;
+use hooks_postgres::IDLE_LIMIT;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedReceiver;

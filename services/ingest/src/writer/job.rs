@@ -5,7 +5,7 @@ use crate::outage::{OutageOutcome, Outages};
 use crate::sources::{CurrentSources, ProviderRetries, ReadySource};
 use crate::store::event::NewEvent;
 use hooks_core::event::decode_headers;
-use hooks_core::server::budget::Reservation;
+use hooks_server::budget::Reservation;
 use hooks_verify::{Request, Verdict};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;

@@ -7,8 +7,8 @@ use super::columns::{AppendParameters, BatchColumns};
 use crate::store;
 use crate::store::event::NewEvent;
 use futures_util::join;
-use hooks_core::db::{Connection, pipeline};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, pipeline};
 use tokio_postgres::{Error, Row, Statement};
 
 /// Where an event of a batch is in the log.

@@ -11,7 +11,7 @@ use super::{HoldLimit, StoreJob, WriterSettings};
 use crate::outage::{OutageOutcome, Outages};
 use crate::sources::ProviderRetries;
 use hooks_core::Clock;
-use hooks_core::db::MAX_KEPT_BUFFER_BYTES;
+use hooks_postgres::MAX_KEPT_BUFFER_BYTES;
 use std::cmp::Reverse;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 use crate::support::commits::{CUTS, behind_a_proxy};
 use crate::support::{event_count, hub, post, start_ingest, store_plain};
 use futures_util::future::join_all;
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect, pipeline, transaction};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect, pipeline, transaction};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange};

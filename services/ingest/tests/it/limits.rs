@@ -156,7 +156,7 @@ fn no_preset_has_a_lower_limit_than_the_default() {
             .iter()
             .filter_map(|it| it["body_size_limit"].as_str())
         {
-            let bytes = hooks_core::config::parse_size(limit).expect("a size");
+            let bytes = hooks_input::size::parse(limit).expect("a size");
             assert!(bytes >= DEFAULT_BODY_LIMIT, "{}", preset.name);
         }
     }

@@ -2,7 +2,7 @@
 //! the reason.
 
 use crate::support::{SOURCES, launch, plain, post, start_ingest, store_plain};
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, StoreError, connect};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, StoreError, connect};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, get};

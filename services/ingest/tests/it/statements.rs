@@ -1,8 +1,8 @@
 //! Runs the SQL statements on the migrated database, as the role that uses them.
 
 use crate::support::statements::append;
-use hooks_core::db::number_parameters;
 use hooks_ingest::store;
+use hooks_postgres::number_parameters;
 use hooks_testkit::db::TestDb;
 use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;

@@ -6,9 +6,9 @@ use crate::support::outages::{
     wait_for_readyz,
 };
 use crate::support::{SOURCES, event_count, hub, ingest_on, post, store_plain};
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_core::service::{Addresses, RunningService as _};
 use hooks_ingest::dependencies::Dependencies;
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;

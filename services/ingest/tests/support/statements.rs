@@ -1,7 +1,7 @@
 //! Runs the statement that appends events.
 
-use hooks_core::db::number_parameters;
 use hooks_ingest::store;
+use hooks_postgres::number_parameters;
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use tokio_postgres::{Client, Row};

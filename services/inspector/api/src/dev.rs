@@ -2,7 +2,7 @@
 //! inspector without a password.
 
 use crate::invite;
-use hooks_core::service::dev::{self, COMPOSE_BIND};
+use hooks_core::config::dev::{self, COMPOSE_BIND};
 use hooks_core::{ExposeSecret as _, Secret};
 use std::fs::{DirBuilder, File};
 use std::io;
@@ -111,7 +111,7 @@ fn is_valid(file: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hooks_core::service::dev::FOLDER;
+    use hooks_core::config::dev::FOLDER;
     use std::collections::HashMap;
     use std::time::SystemTime;
 

@@ -9,7 +9,7 @@ const DAY: f64 = 24.0 * HOUR;
 
 /// A measured duration, rounded to one unit: `25 ms`, `1.5 s`, `7 min`.
 ///
-/// For a setting, which must not be rounded, use [`hooks_core::timing::duration::ExactDuration`].
+/// For a setting, which must not be rounded, use [`hooks_input::duration::ExactDuration`].
 pub fn duration(seconds: f64) -> String {
     match seconds.max(0.0) {
         0.0 => "0".to_owned(),

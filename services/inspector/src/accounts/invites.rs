@@ -6,11 +6,11 @@ use super::{store, users};
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_core::ExposeSecret as _;
-use hooks_core::db::transaction;
 use hooks_inspector_api::accounts::{CreatedInvite, NewInvite, clean_scopes};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role, invite};
+use hooks_postgres::transaction;
 use serde_json::json;
 use uuid::Uuid;
 

@@ -8,8 +8,8 @@ use super::store::known_browsers;
 use crate::http::error::Error;
 use crate::http::{IncomingRequest, set_cookie};
 use crate::state::AppState;
-use hooks_core::db::Connection;
 use hooks_core::secrets::token::hash;
+use hooks_postgres::Connection;
 use std::time::Duration;
 use uuid::Uuid;
 

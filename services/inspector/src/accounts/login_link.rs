@@ -7,12 +7,12 @@ use crate::http::IncomingRequest;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::state::AppState;
-use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::dev::SignInLinks;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
+use hooks_postgres::{Connection, transaction};
 use uuid::Uuid;
 
 /// The sign-in links that `hooksctl dev` has issued. Fails if this request may not use them.

@@ -22,9 +22,9 @@ use crate::sources;
 use crate::state::AppState;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hooks_core::db::Connection;
 use hooks_core::secrets::token;
 use hooks_inspector_api::accounts::Token;
+use hooks_postgres::Connection;
 
 /// The name of the session cookie, without the prefix `hooks_` that all our cookies get.
 pub const SESSION_COOKIE: &str = "session";

@@ -4,8 +4,8 @@
 use super::store::limits::{REFUND, TAKE, WAIT};
 use crate::http::caller::RequestOrigin;
 use crate::http::error::Error;
-use hooks_core::db::Connection;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 

@@ -6,10 +6,10 @@
 use super::rate_limit::{self, ALL_UNKNOWN_TOKENS, REJECTED_TOKEN, RateLimit};
 use crate::http::caller::{Caller, RequestOrigin};
 use crate::http::error::Error;
-use hooks_core::db::Connection;
 use hooks_inspector_api::accounts::Token;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
+use hooks_postgres::Connection;
 use serde_json::json;
 
 /// Records the use of a token that was valid once.

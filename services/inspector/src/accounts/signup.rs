@@ -7,11 +7,11 @@ use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::state::AppState;
 use hooks_core::api::name;
-use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, invite};
+use hooks_postgres::{Connection, transaction};
 
 /// The longest email address that SMTP allows (RFC 5321).
 pub(super) const MAX_EMAIL_BYTES: usize = 254;

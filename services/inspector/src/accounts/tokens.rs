@@ -6,7 +6,7 @@ use crate::http::RequestContext;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use hooks_core::ExposeSecret as _;
-use hooks_core::db::{Connection, notify_or_log, transaction};
+use hooks_core::db::notify_or_log;
 use hooks_core::secrets::token::{
     self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, OPERATOR_SCOPE, is_reserved_scope,
 };
@@ -14,6 +14,7 @@ use hooks_inspector_api::accounts::{CreatedToken, NewToken, User};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{Role, TokenKind};
+use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use uuid::Uuid;
 

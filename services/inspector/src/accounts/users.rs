@@ -7,7 +7,6 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::http::form_state::Shown;
 use crate::state::AppState;
-use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::accounts::{
     DeactivateUserResponse, UpdateUserRequest, UpdatedUser, User, clean_scopes,
 };
@@ -15,6 +14,7 @@ use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
 use hooks_inspector_domain::versions::members;
+use hooks_postgres::{Connection, transaction};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use uuid::Uuid;

@@ -16,8 +16,8 @@ use crate::ui::icons::icon;
 use crate::ui::layout::{SETTINGS, page_with};
 use crate::ui::links::{event_path, parse_event_number};
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 
 /// The maximum number of results of one kind, such as sources.

@@ -11,10 +11,10 @@ use crate::http::{RequestContext, paging};
 use crate::sources::store::sources::heads;
 use hooks_core::Timestamp;
 use hooks_core::api::MAX_PAGE_SIZE;
-use hooks_core::db::Connection;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
 use hooks_inspector_api::events::SearchQuery;
+use hooks_postgres::Connection;
 use std::collections::BTreeMap;
 
 /// An error quotes at most this many characters of an unknown source's name. No valid name is

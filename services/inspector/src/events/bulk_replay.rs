@@ -8,8 +8,7 @@ use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
 use crate::push::api::bulk::{deadline, stored_id};
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
-use hooks_core::db::{Connection, StoreError};
-use hooks_core::event::{body_memory, decode_headers};
+use hooks_core::event::decode_headers;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
@@ -23,6 +22,8 @@ use hooks_inspector_domain::push::batch_replay::{
 use hooks_inspector_domain::push::bulk_action::{self, ActionKey};
 use hooks_inspector_domain::push::listener_replay::require_replayable;
 use hooks_inspector_domain::push::recipients::{ExaminedEvent, Recipient};
+use hooks_postgres::{Connection, StoreError};
+use hooks_server::body_memory;
 use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -3,9 +3,10 @@
 
 use crate::event_log::store::events::{self, EventRow};
 use crate::sources::store::sources::{self, SourceHead};
-use hooks_core::db::{ChangeHint, Connection, Pool, StoreError};
+use hooks_core::db::ChangeHint;
 use hooks_core::sources::LiveSources;
 use hooks_core::timing::day::Day;
+use hooks_postgres::{Connection, Pool, StoreError};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -2,17 +2,17 @@
 
 use super::samples::{MAX_BODY_BYTES, SampledEvent, neighbours_per_side};
 use crate::event_log::store::summaries::{self, SummaryInput, SummaryRequest};
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 
 /// How many bodies one statement reads.
 const BODIES_PER_STATEMENT: usize = 50;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     DELIVERED_AROUND = include_str!("delivered_around.sql");
 
     /// The types and sizes of one day's events. Erased events are left out.

@@ -6,11 +6,11 @@ use super::form_seal::FormSeal;
 use super::{Cookies, Pairs};
 use crate::state::AppState;
 use bytes::Bytes;
-use hooks_core::db::PooledConnection;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::store::audit::Actor;
+use hooks_postgres::PooledConnection;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::HashMap;
@@ -178,7 +178,7 @@ impl RequestContext {
     /// Parses the JSON body. An empty body counts as `{}`. Every body type rejects unknown members.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
         self.expect_media_type(JSON_TYPE)?;
-        Ok(hooks_core::api::body::read(&self.body)?)
+        Ok(hooks_input::body::read(&self.body)?)
     }
 
     /// For routes that take no body: rejects any JSON body other than `{}`, because its content

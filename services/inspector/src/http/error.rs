@@ -1,9 +1,9 @@
 //! Errors that clients can receive, with their status, code and message.
 
 use hooks_core::FieldError;
-use hooks_core::db::{FailureKind, StoreError};
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::ErrorCode;
+use hooks_postgres::{FailureKind, StoreError};
 
 /// Why a request has failed.
 ///

@@ -4,8 +4,8 @@
 
 use crate::config::InspectorConfig;
 use actix_web::http::header::HeaderMap;
-use hooks_core::net::remote::is_localhost;
-use hooks_core::net::untrusted_url;
+use hooks_net::remote::is_localhost;
+use hooks_net::untrusted_url;
 use std::net::IpAddr;
 use url::Url;
 

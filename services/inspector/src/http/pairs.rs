@@ -205,7 +205,7 @@ pub fn period_start(
 ) -> Result<Option<OffsetDateTime>, Error> {
     let Some(last) = last else { return Ok(from) };
 
-    let period = hooks_core::timing::duration::parse(last).map_err(|error| error.within("last"))?;
+    let period = hooks_input::duration::parse(last).map_err(|error| error.within("last"))?;
     let start = (OffsetDateTime::now_utc() - period).max(OffsetDateTime::UNIX_EPOCH);
     Ok(Some(start).max(from))
 }

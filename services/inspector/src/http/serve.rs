@@ -16,11 +16,12 @@ use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, StreamExt, stream};
-use hooks_core::event::{body_memory, ids};
-use hooks_core::server::admission::{self, EVENT_STREAM, RequestKind};
-use hooks_core::telemetry::log_limit::LogLimit;
+use hooks_core::event::ids;
 use hooks_http1::destination::LOOPBACK;
 use hooks_inspector_api::{ADMIN_SCOPE_CHALLENGE, ErrorDetail, ErrorResponse, ROLE_HEADER};
+use hooks_server::admission::{self, EVENT_STREAM, RequestKind};
+use hooks_server::body_memory;
+use hooks_telemetry::log_limit::LogLimit;
 use log::Level;
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -414,7 +415,7 @@ fn origin(request: &HttpRequest, state: &AppState) -> RequestOrigin {
     let request_id = headers.get("x-request-id").map(HeaderValue::as_bytes);
 
     RequestOrigin {
-        address: hooks_core::server::sender(request, &state.config.trusted_proxies),
+        address: hooks_server::sender(request, &state.config.trusted_proxies),
         user_agent: user_agent.chars().take(MAX_USER_AGENT_CHARS).collect(),
         request_id: ids::request_id_or_new(request_id, state.clock.now()),
     }

@@ -3,7 +3,7 @@
 
 use crate::sources::store::samples;
 use crate::state::AppState;
-use hooks_core::db::StoreError;
+use hooks_postgres::StoreError;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

@@ -1,10 +1,10 @@
 //! SQL for the *first visit*, during which a new relay's home page shows setup steps. It stores
 //! whether that phase has ended, and checks the per-minute samples for a connected listener.
 
-use hooks_core::db::{Connection, StoreError};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, StoreError};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     FIRST_VISIT_END = "select ended_at from hooks_relay.first_visit";
     END_FIRST_VISIT = "insert into hooks_relay.first_visit default values on conflict do nothing";
 

@@ -6,16 +6,17 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::state::AppState;
 use crate::ui::wording::counted;
-use hooks_core::db::{Connection, FromRow, StoreError, transaction};
-use hooks_core::{Timestamp, query};
+use hooks_core::Timestamp;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError, transaction};
 use serde_json::json;
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     MISSING_PERIODS =
         "select id, cause, since, until from hooks_relay.listed_missing_periods order by since, id";
 

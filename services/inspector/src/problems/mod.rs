@@ -21,7 +21,6 @@ pub use subscription::BRIEF_FAILURE;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::state::AppState;
-use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_ingest_api::store_problems::store_problems;
 use hooks_inspector_api::audit::AuditAction;
@@ -29,6 +28,7 @@ use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_inspector_api::store::audit::{self, AuditEntry};
 use hooks_inspector_api::store::restore;
+use hooks_postgres::{Connection, transaction};
 use missing::RejectionPeriod;
 use relay::RelayFacts;
 use serde_json::json;

@@ -6,13 +6,13 @@ use super::store::SubscriptionFacts;
 use super::store::unreadable::{self as store, UnreadableFacts};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use hooks_core::db::{Connection, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::bulk_replay::EventRange;
 use hooks_inspector_api::problems::{Problem, ProblemKind, Severity, Subject, SubjectKind};
 use hooks_inspector_api::push::capped_count;
 use hooks_inspector_api::shell::name_or_id;
 use hooks_inspector_domain::push::unreadable;
+use hooks_postgres::{Connection, StoreError};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 

@@ -4,9 +4,9 @@
 use super::{encrypted, subscriptions};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::Connection;
 use hooks_push_api::RemovedCredential;
 use hooks_verify::SourceCredential;
 

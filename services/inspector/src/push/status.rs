@@ -4,8 +4,8 @@ use super::status_message::status_message;
 use super::store;
 use super::store::status::Activity;
 use crate::problems::Problems;
-use hooks_core::db::{Connection, StoreError};
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::{Connection, StoreError};
 
 /// How many deliveries are read for the recent results and durations of a single subscription.
 const NEWEST_OF_ONE: i64 = 200;

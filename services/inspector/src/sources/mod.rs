@@ -8,7 +8,7 @@ pub mod store;
 
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 
 /// The names of the sources in the event log that the caller may see.
 pub(crate) async fn visible_sources(

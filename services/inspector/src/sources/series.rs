@@ -6,8 +6,8 @@ use super::store::samples::{self, SeriesSample};
 use crate::ui::period;
 use crate::ui::plot::{MAX_POINTS, SampledSpan};
 use hooks_core::Timestamp;
-use hooks_core::db::{Connection, StoreError};
 use hooks_inspector_api::overview::{Period, Point};
+use hooks_postgres::{Connection, StoreError};
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 

@@ -1,13 +1,13 @@
 //! Creates the large database with a few big statements.
 
 use hooks_core::Secret;
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_core::event::encode_headers;
 use hooks_core::secrets::sealed::{Keyring, SecretLocation};
 use hooks_filter::EventParts;
 use hooks_inspector::events::search::postings::{Postings, block_end};
 use hooks_inspector::events::search::{self, Search};
 use hooks_inspector::events::{self};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::relay::KEYS;

@@ -1,8 +1,8 @@
 //! Finding a time among the 200,000 events of one day.
 
 use crate::test_app::TestApp;
-use hooks_core::db::number_parameters;
 use hooks_inspector::statements;
+use hooks_postgres::number_parameters;
 use serde_json::Value;
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Parses the plans in the server's log and assigns them to requests.
 
-use hooks_core::db::{number_parameters, with_name};
+use hooks_postgres::{number_parameters, with_name};
 use hooks_testkit::pg::Cluster;
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Prepares every statement and checks the permissions of the inspector's database role.
 
 use hooks_core::Secret;
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_testkit::db::TestDb;
 use tokio_postgres::error::SqlState;
 

@@ -300,9 +300,9 @@ async fn token_can_revoke_itself_and_only_tokens_of_its_owner() {
 async fn revocation_notifies_the_subscribe_service() {
     let app = TestApp::open().await;
     let admin = app.admin_token().await;
-    let target = hooks_core::db::DatabaseTarget::parse(&hooks_core::Secret::from(app.db.url()))
+    let target = hooks_postgres::DatabaseTarget::parse(&hooks_core::Secret::from(app.db.url()))
         .expect("a URL");
-    let (mut hints, _state) = hooks_core::db::listen(target, "test");
+    let (mut hints, _state) = hooks_postgres::listen(target, "test");
     assert_eq!(
         hints.recv().await,
         Some(hooks_core::db::ChangeHint::Everything)

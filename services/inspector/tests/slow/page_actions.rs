@@ -436,7 +436,7 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
     let pending = app
         .db
         .query(
-            &hooks_core::db::number_parameters(statement("samples::READ")),
+            &hooks_postgres::number_parameters(statement("samples::READ")),
             &[&"s", &"pending", &std::time::UNIX_EPOCH],
         )
         .await;

@@ -124,7 +124,7 @@ async fn each_statement_on_the_log_reads_one_day() {
             .iter()
             .find(|(name, _)| *name == sql.name)
             .unwrap_or_else(|| panic!("{} is missing: add its parameters to `calls`", sql.name));
-        let text = hooks_core::db::number_parameters(sql.text);
+        let text = hooks_postgres::number_parameters(sql.text);
         let prepare = format!("prepare {:?} as {text}", sql.name);
         client
             .batch_execute(&prepare)

@@ -1,8 +1,8 @@
 //! The section `push` of `hooks.yaml`, and the rules between its keys.
 
 use crate::RetrySchedule;
+use hooks_core::config::dev;
 use hooks_core::config::{ConfigTable, Retention, RetentionSetting};
-use hooks_core::service::dev;
 use hooks_http1::Proxy;
 use hooks_http1::destination::Policy;
 use hooks_http1::proxied::ProxiedHosts;

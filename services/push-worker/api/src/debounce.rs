@@ -1,7 +1,7 @@
 //! The setting `debounce`: one request for a burst of events (ADR 51).
 
 use hooks_core::FieldError;
-use hooks_core::timing::duration::{self, ExactDuration};
+use hooks_input::duration::{self, ExactDuration};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::ops::RangeInclusive;

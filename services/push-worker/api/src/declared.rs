@@ -5,9 +5,10 @@
 use crate::config::PushSettings;
 use crate::encrypted::MASK;
 use crate::settings::{NewSubscription, sign_by_default};
-use hooks_core::config::{Config, Env, SYSTEM_SOURCE, Source, resolve_variables};
-use hooks_core::secrets::secret_file;
+use hooks_core::config::{Config, SYSTEM_SOURCE, Source};
 use hooks_core::{ExposeSecret as _, FieldError};
+use hooks_input::secret_file;
+use hooks_input::variables::{Env, resolve};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
@@ -149,7 +150,7 @@ fn unknown_key_error(name: &str, valid_keys: &[String]) -> FieldError {
     let valid_keys: Vec<&str> = valid_keys.iter().map(String::as_str).collect();
     match hooks_core::config::rename_advice(name, &valid_keys) {
         Some(advice) => FieldError::new(name, advice),
-        None => hooks_core::api::body::unknown(name, &valid_keys),
+        None => hooks_input::body::unknown(name, &valid_keys),
     }
 }
 
@@ -179,7 +180,7 @@ fn keep_if_literal((name, value): (String, Value)) -> Option<(String, Value)> {
 fn expand(raw_members: &Members, env: Env<'_>) -> Result<Members, FieldError> {
     let mut members = Members::new();
     for (name, value) in raw_members {
-        let value = resolve_variables(value, env)
+        let value = resolve(value, env)
             .map_err(|error| FieldError::new(format!("{name}{}", error.field), error.message))?;
         members.insert(name.clone(), value);
     }

@@ -3,8 +3,8 @@
 //!
 //! A *retry cycle* is one pass of a delivery through the retry schedule.
 
-use hooks_core::db::{Connection, transaction};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
 
@@ -17,7 +17,7 @@ const BATCH_SIZE: usize = 2_000;
 /// schedule.
 pub const MAX_EXTRA_ATTEMPTS: i32 = 20;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Lists the pending deliveries that have been tried or wait for `Retry-After`, oldest first.
     WAITING_FOR_RETRY =
         "select id from hooks_relay.deliveries

@@ -6,8 +6,8 @@
 
 use crate::config::PushSettings;
 use hooks_core::config::{Config, ConfigTable, Retention, RetentionSetting, Source};
-use hooks_core::db::{Connection, StoreError};
 use hooks_core::sources::{RecordedRetentions, SourcesSnapshot};
+use hooks_postgres::{Connection, StoreError};
 use std::collections::HashMap;
 use std::time::Duration;
 

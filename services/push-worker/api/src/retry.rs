@@ -1,7 +1,7 @@
 //! Retry schedules.
 
 use hooks_core::FieldError;
-use hooks_core::api::type_name;
+use hooks_input::type_name;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -93,7 +93,7 @@ impl RetrySchedule {
 
 fn parse_wait(value: &Value) -> Result<Duration, FieldError> {
     match value {
-        Value::String(text) => hooks_core::timing::duration::parse(text),
+        Value::String(text) => hooks_input::duration::parse(text),
         _ => Err(format!("must be a duration such as 5s, not {}", type_name(value)).into()),
     }
 }

@@ -9,8 +9,8 @@ use super::encrypted::{BasicAuth, EncryptedSetting, EncryptedSettings, Headers, 
 use super::{Debounce, OrderingKey, RetrySchedule, Timeout};
 use crate::{OnFailure, SigningScheme};
 use hooks_core::FieldError;
-use hooks_core::api::body;
 use hooks_core::config::SYSTEM_SOURCE;
+use hooks_input::body;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};

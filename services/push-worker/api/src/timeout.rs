@@ -4,7 +4,7 @@ use crate::SigningScheme;
 use crate::config::TimeLimits;
 use hooks_core::FieldError;
 use hooks_core::config::Source;
-use hooks_core::timing::duration::{self, ExactDuration};
+use hooks_input::duration::{self, ExactDuration};
 use hooks_verify::signature_lifetime;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -7,7 +7,7 @@ use crate::plan::{CREDENTIAL_HEADERS, OutgoingEvent, RequestPlan, SendReason, is
 use crate::script::{Outcome, Runner, ScriptInput, ScriptRun, TransformedRequest};
 use crate::signing::{Signing, hooks_signature};
 use crate::sub_path::{SubPath, UnsafePath};
-use hooks_core::net::hops::{HOPS, hops};
+use hooks_core::event::hops::{HOPS, hops};
 use hooks_http1::{Request, request_target};
 use hooks_verify::{ExposeSecret as _, Header, Message, SignError};
 use std::borrow::Cow;

@@ -5,9 +5,9 @@ use crate::attempt::network::Network;
 use crate::attempt::script::Scripts;
 use crate::attempt::subscription::PreparedSubscription;
 use crate::store::StoredSubscription;
-use hooks_core::db::Pool;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_core::sources::LiveSources;
+use hooks_postgres::Pool;
 
 /// What a request without a claim needs.
 #[derive(Debug)]

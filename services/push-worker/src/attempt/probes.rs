@@ -10,7 +10,7 @@
 use crate::attempt::context::RequestContext;
 use crate::attempt::request;
 use crate::store::{self, Probe};
-use hooks_core::db::StoreError;
+use hooks_postgres::StoreError;
 use hooks_push_api::Outcome;
 use std::sync::Arc;
 use std::time::Duration;

@@ -16,8 +16,8 @@
 //! is stored only with its delivery, never in a log, an alert or the subscription's health.
 
 use crate::store::{self, ClaimedDelivery, EventKey};
-use hooks_core::db::Pool;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_postgres::Pool;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

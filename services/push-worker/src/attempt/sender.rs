@@ -220,7 +220,7 @@ impl HttpSender {
 /// Describes an error, and adds `advice` if its cause is an untrusted certificate.
 fn with_advice(error: &ConnectError, advice: &str) -> String {
     match error {
-        ConnectError::Tls(cause) if hooks_core::net::tls_error::is_untrusted(cause) => {
+        ConnectError::Tls(cause) if hooks_net::tls_error::is_untrusted(cause) => {
             format!("{error}; {advice}")
         }
         _ => error.to_string(),
@@ -251,7 +251,7 @@ fn connection_error(error: ConnectError) -> SendError {
 }
 
 fn exchange_error(error: &io::Error, is_reused: bool) -> SendError {
-    if let Some(problem) = hooks_core::net::tls_error::client_certificate_problem(error) {
+    if let Some(problem) = hooks_net::tls_error::client_certificate_problem(error) {
         return SendError::Network {
             kind: Some(ErrorKind::Tls),
             message: format!("TLS failed: {problem}"),
@@ -339,7 +339,7 @@ impl OpenResponse {
         let head = &self.response.head;
         let status = head.status;
         let retry_after = match status {
-            429 | 503 => hooks_core::net::retry_after::value(status, |name| head.header(name)),
+            429 | 503 => hooks_net::retry_after::value(status, |name| head.header(name)),
             _ => None,
         };
         let location = match status {

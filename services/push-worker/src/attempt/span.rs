@@ -2,7 +2,7 @@
 
 use crate::attempt::job::Job;
 use crate::work::result::AttemptResult;
-use hooks_core::telemetry::spans::{Operation, Spans, TraceContext};
+use hooks_core::service::spans::{Operation, Spans, TraceContext};
 use std::time::Duration;
 use time::OffsetDateTime;
 

@@ -24,8 +24,8 @@ use crate::store::{
     self, ClaimPlan, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, LeaseTerms, LockOutcome,
     LockRequest, LockedSubscription, ReclaimOutcome, Replacements, StoredSubscription, TakeRequest,
 };
-use hooks_core::db::{self, Connection, Transaction};
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_postgres::{Connection, Transaction};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 use uuid::Uuid;
@@ -165,7 +165,7 @@ pub async fn claim(
     }
 
     if request.has_short_lock_timeout {
-        db::shorten_lock_timeout(connection).await?;
+        hooks_postgres::shorten_lock_timeout(connection).await?;
     }
 
     // The second round trip takes what the plans allow, and commits.
@@ -353,7 +353,7 @@ impl OpenClaim<'_> {
         let max_body_bytes = self.request.max_body_bytes;
         let fetch = store::fetch_events(self.connection, &without_event, max_body_bytes);
         let events = if self.request.has_short_lock_timeout {
-            db::with_short_lock_timeout(self.connection, fetch).await?
+            hooks_postgres::with_short_lock_timeout(self.connection, fetch).await?
         } else {
             fetch.await?
         };

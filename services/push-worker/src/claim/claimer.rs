@@ -12,9 +12,9 @@ use crate::limits::{Limits, bodies};
 use crate::store::{self, LeaseTerms, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::{ReadyWork, WorkList};
-use hooks_core::db::{self, Connection, FailureKind, ReconnectingConnection, StoreError};
-use hooks_core::telemetry::readiness::Readiness;
-use hooks_core::timing::backoff::ReconnectBackoff;
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::{Connection, FailureKind, ReconnectingConnection, StoreError};
+use hooks_telemetry::readiness::Readiness;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -159,7 +159,7 @@ impl Claimer {
             return Err(error.into());
         }
 
-        let kind = db::failure_kind(&error);
+        let kind = hooks_postgres::failure_kind(&error);
         if kind != FailureKind::Contended {
             // Reconnect, because the cause may be an outdated prepared statement, such as a
             // statement for a partition that was dropped.
@@ -168,7 +168,7 @@ impl Claimer {
             // If an isolated batch fails in the same way as before, leave readiness as it is,
             // because other claims may have succeeded in the meantime.
             if isolated.is_none_or(|isolated| isolated.last_failure != kind) {
-                let reason = format!("claiming failed: {}", db::describe(&error));
+                let reason = format!("claiming failed: {}", hooks_postgres::describe(&error));
                 self.readiness.fail(CLAIMS, reason);
             }
         }

@@ -16,8 +16,8 @@
 //! is ready again once it claims a delivery or those failures have ended.
 
 use crate::store;
-use hooks_core::db::{self, Connection, FailureKind};
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_postgres::{Connection, FailureKind};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -43,7 +43,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// Whether one subscription can have caused this error, as opposed to an outage of the database.
 pub fn can_isolate(error: &Error) -> bool {
     !matches!(
-        db::failure_kind(error),
+        hooks_postgres::failure_kind(error),
         FailureKind::Lost | FailureKind::ReadOnly | FailureKind::Exhausted
     )
 }
@@ -160,8 +160,8 @@ impl Isolation {
         duration: Duration,
     ) {
         let now = Instant::now();
-        let last_failure = db::failure_kind(error);
-        let error = db::describe(error);
+        let last_failure = hooks_postgres::failure_kind(error);
+        let error = hooks_postgres::describe(error);
         self.failed_at = Some(now);
 
         let Some(isolated) = isolated else {
@@ -242,7 +242,7 @@ impl Isolation {
         if let Err(error) = store::report_quarantined(connection, &errors).await {
             log::warn!(
                 "cannot report which subscriptions are quarantined: {}",
-                db::describe(&error)
+                hooks_postgres::describe(&error)
             );
         }
         self.reported_at = Some(Instant::now());

@@ -5,7 +5,7 @@
 use crate::attempt::config::LiveConfig;
 use crate::store;
 use crate::work::list::WorkList;
-use hooks_core::db::{ListenState, Pool, StoreError};
+use hooks_postgres::{ListenState, Pool, StoreError};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;

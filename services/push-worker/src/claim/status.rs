@@ -4,8 +4,8 @@
 
 use crate::metrics::{LaggingLabels, Metrics, SubscriptionLabel};
 use crate::store::{self, FailingSubscription, Lag, LastMaintenance};
-use hooks_core::db::{self, Pool};
-use hooks_core::telemetry::readiness::Readiness;
+use hooks_postgres::Pool;
+use hooks_telemetry::readiness::Readiness;
 use std::time::Duration;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -64,7 +64,10 @@ async fn update(
         }
         Ok(_) => readiness.pass(PROTOCOL),
         Err(error) => {
-            log::debug!("cannot read the claim protocol: {}", db::describe(&error));
+            log::debug!(
+                "cannot read the claim protocol: {}",
+                hooks_postgres::describe(&error)
+            );
             return false;
         }
     }
@@ -84,7 +87,10 @@ async fn update(
 }
 
 fn warn(error: &tokio_postgres::Error) {
-    log::warn!("cannot measure some metrics: {}", db::describe(error));
+    log::warn!(
+        "cannot measure some metrics: {}",
+        hooks_postgres::describe(error)
+    );
 }
 
 /// Replaces the metrics about lag, or removes them if `worst_lags` is None.

@@ -1,6 +1,6 @@
 //! Limits the memory that the bodies of events take.
 
-use hooks_core::event::body_memory::BodyMemory;
+use hooks_server::body_memory::BodyMemory;
 
 /// The maximum total size of the bodies in memory. It applies separately to the small bodies that
 /// are loaded with their claim, and to the large bodies that attempts load later.

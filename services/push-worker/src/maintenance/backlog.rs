@@ -5,10 +5,10 @@ use super::expiry::{Expiry, SourceDay};
 use super::progress::MaintenanceRun;
 use super::settings::MaintenanceSettings;
 use super::{kept, statements};
-use hooks_core::db::{Connection, FromRow, describe, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, describe, transaction};
 use serde_json::json;
 use time::OffsetDateTime;
 

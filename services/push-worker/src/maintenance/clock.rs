@@ -5,8 +5,8 @@
 
 use super::error::Error;
 use super::statements;
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use time::{Duration, OffsetDateTime};
 
 /// How much faster than the clock the own time may advance, so that it catches up after a pause.

@@ -11,9 +11,9 @@
 use super::error::Error;
 use super::progress::MaintenanceRun;
 use super::statements;
-use hooks_core::db::{Connection, FailureKind, FromRow, failure_kind};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FailureKind, FromRow, failure_kind};
 use std::time::{Duration, Instant};
 use time::Date;
 use tokio_postgres::error::SqlState;

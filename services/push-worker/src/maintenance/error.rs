@@ -1,6 +1,6 @@
 //! The errors of maintenance.
 
-use hooks_core::db::{StoreError, describe};
+use hooks_postgres::{StoreError, describe};
 
 /// Why maintenance cannot run or did not finish.
 #[derive(Debug, thiserror::Error)]
@@ -30,5 +30,5 @@ pub enum Error {
     #[error("a step has reached its time limit; the next run continues it")]
     OutOfTime,
     #[error("cannot connect to the database: {0}")]
-    Connect(#[from] hooks_core::db::ConnectError),
+    Connect(#[from] hooks_postgres::ConnectError),
 }

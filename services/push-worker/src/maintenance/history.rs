@@ -5,8 +5,8 @@ use super::error::Error;
 use super::expiry::{Period, SourceDay};
 use super::progress::MaintenanceRun;
 use super::statements;
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
 use time::OffsetDateTime;
 
 /// How many rows one statement deletes. It must match the `limit` in the SQL.

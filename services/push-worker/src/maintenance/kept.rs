@@ -6,9 +6,9 @@ use super::expiry::{Expiry, Period, SourceDay};
 use super::partition::Partition;
 use super::progress::MaintenanceRun;
 use super::statements;
-use hooks_core::db::FromRow;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::FromRow;
+use hooks_postgres::query;
 use tokio_postgres::error::SqlState;
 
 /// Whether a subscription needs an event of one of these periods.

@@ -8,9 +8,9 @@ use super::expiry::{Expiry, Period};
 use super::run::{RunResult, read_retentions, run_once};
 use super::settings::MaintenanceSettings;
 use super::statements;
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use time::OffsetDateTime;
 
 /// A plan to set the own time of maintenance to the database's clock.

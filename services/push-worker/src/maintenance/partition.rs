@@ -8,10 +8,10 @@
 use super::error::Error;
 use super::report::MaintenanceReport;
 use super::statements;
-use hooks_core::db::{Connection, FailureKind, FromRow, failure_kind};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FailureKind, FromRow, failure_kind};
 use std::time::Duration;
 use time::{Date, OffsetDateTime};
 

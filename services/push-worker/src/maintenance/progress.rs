@@ -4,7 +4,7 @@
 use super::error::Error;
 use super::report::MaintenanceReport;
 use super::settings::MaintenanceSettings;
-use hooks_core::db::{Connection, FailureKind, failure_kind};
+use hooks_postgres::{Connection, FailureKind, failure_kind};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 

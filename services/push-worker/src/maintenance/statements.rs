@@ -1,6 +1,6 @@
 //! The SQL statements of maintenance. A test prepares each of them on the migrated database.
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Disables each listed subscription that keeps an order and has `on_failure: stop`, because it
     /// must not continue after losing events.
     pub STOP_ORDERED_SUBSCRIPTIONS =

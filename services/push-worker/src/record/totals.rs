@@ -3,7 +3,7 @@
 
 use crate::attempt::job::FinishedAttempt;
 use crate::store::{self, Tally, TallyKey};
-use hooks_core::db::{Pool, StoreError};
+use hooks_postgres::{Pool, StoreError};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;

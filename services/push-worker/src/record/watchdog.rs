@@ -5,7 +5,8 @@
 use crate::attempt::config::LiveConfig;
 use crate::store;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{Pool, StoreError, notify_or_log};
+use hooks_core::db::notify_or_log;
+use hooks_postgres::{Pool, StoreError};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

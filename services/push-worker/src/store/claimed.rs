@@ -5,8 +5,8 @@
 //! A row is `processing` if and only if `claim_token` and `claim_expires_at` are set. It is in a
 //! final state if and only if `completed_at` is set.
 
-use hooks_core::db::FromRow;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_postgres::FromRow;
 use time::OffsetDateTime;
 use uuid::Uuid;
 

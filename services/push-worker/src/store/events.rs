@@ -2,10 +2,10 @@
 
 use super::claimed::{ClaimedDelivery, EventKey};
 use super::{Error, FETCH_EVENTS, FIND_ERASED};
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
-use hooks_core::{params, query};
+use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{params, query};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// A loaded event. Its body is left out if it is large.

@@ -6,12 +6,13 @@ use super::{
     new_ids,
 };
 use bytes::Bytes;
-use hooks_core::db::{BYTES_PER_SECOND, Connection, FromRow};
+use hooks_core::db::stored_body;
+use hooks_core::event::decode_headers;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::event::{decode_headers, stored_body};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_filter::{Document, DocumentIndex, EventParts};
+use hooks_postgres::query;
+use hooks_postgres::{BYTES_PER_SECOND, Connection, FromRow};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 use uuid::Uuid;

@@ -6,10 +6,10 @@ use super::{
     UPDATE_HEALTH, column, lock_cursors,
 };
 use crate::work::window::WindowChange;
-use hooks_core::db::{Connection, FromRow, transaction};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, transaction};
 use hooks_push_api::reschedule::Outage;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};

@@ -20,9 +20,9 @@
 
 use super::lock::LockedSubscription;
 use super::{ADVANCE_KEYS, Error, read_rows};
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 
 /// How many deliveries of a subscription were replaced by newer ones while its keys were advanced
 /// (invariant "the newest event wins").

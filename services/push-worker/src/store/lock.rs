@@ -3,10 +3,10 @@
 
 use super::{Error, LOCK, MEASURE};
 use crate::work::window::{Baseline, Window};
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use hooks_push_api::WindowReason;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;

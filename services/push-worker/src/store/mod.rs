@@ -58,10 +58,11 @@ pub use test_requests::{TestRequest, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
 pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_interrupted};
 
-use hooks_core::db::{Connection, DaySql, FromRow, transaction};
+use hooks_core::db::DaySql;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::event::ids;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, transaction};
 use hooks_push_api::LagCause;
 use std::time::Duration;
 use tokio_postgres::Row;
@@ -92,7 +93,7 @@ const PUT_FIRST: DaySql = DaySql {
 /// The statements that read one partition of `events`. Only tests read the list.
 pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_CLAIMED, PUT_FIRST];
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     LOCK = include_str!("lock.sql");
     MEASURE =
         "select * from hooks_relay.measure_subscriptions(

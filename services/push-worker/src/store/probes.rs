@@ -2,8 +2,8 @@
 
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_PROBE, START_PROBES};
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use std::time::Duration;
 use time::OffsetDateTime;
 

@@ -14,9 +14,9 @@ use super::{
 };
 use crate::work::result::AttemptResult;
 use crate::work::verdict::Verdict;
-use hooks_core::db::{BEGIN, Connection, FromRow};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{BEGIN, Connection, FromRow};
 use hooks_push_api::{ErrorKind, Outcome, SignatureRenewal};
 use std::collections::HashSet;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! Finds the subscriptions that have work, and reads their settings and states.
 
 use super::{CONFIRM, DISABLE, Error, REPORT_QUARANTINED, WITH_WORK};
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use hooks_push_api::settings::StoredSettings;
 use std::collections::{BTreeMap, HashMap};
 use time::OffsetDateTime;

@@ -10,10 +10,10 @@ use super::{
     NEWEST_UNTRIED, PUT_FIRST, QueryResult, RECLAIM, column, new_ids, read_rows,
 };
 use futures_util::future::join_all;
-use hooks_core::db::{Connection, FromRow, Sql, Transaction};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::timing::day::Day;
-use hooks_core::{params, query};
+use hooks_postgres::{Connection, FromRow, Sql, Transaction};
+use hooks_postgres::{params, query};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use time::OffsetDateTime;

@@ -3,8 +3,8 @@
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_TEST, POSTPONE_TEST, START_TESTS, whole_millis};
 use crate::work::result::AttemptResult;
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use std::time::Duration;
 use time::OffsetDateTime;
 

@@ -1,9 +1,9 @@
 //! Adds counts of attempts to `attempt_totals`, the table behind the console's plots (ADR 41).
 
 use super::{ADD_TOTALS, Error, column};
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use time::OffsetDateTime;
 
 /// Identifies a [`Tally`] by its minute, source and subscription. Sorts by time, oldest first.

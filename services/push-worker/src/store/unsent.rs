@@ -6,9 +6,9 @@ use super::{
     CANCEL, CANCEL_ERASED, Error, FAIL_UNSENT, RELEASE, RELEASE_INTERRUPTED, lock_cursors,
     under_cursor_locks,
 };
-use hooks_core::db::{Connection, transaction};
 use hooks_core::event::delivery::{DeliveryId, FailureReason, SubscriptionId};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use uuid::Uuid;
 
 /// Releases claims, so that their deliveries are due again. Returns how many claims were still

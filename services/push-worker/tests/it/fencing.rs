@@ -6,8 +6,9 @@ use crate::support::rig::{
     Delivery, Rig, blocked, claim_one, final_failure, record, record_all, retryable, success,
     tester,
 };
-use hooks_core::db::{Connection, PROTOCOL_VERSION};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_inspector_domain::push::deliveries;
+use hooks_postgres::Connection;
 use hooks_push_api::{DueReason, RetrySchedule};
 use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery};
 use hooks_push_worker::work::verdict::Verdict;

@@ -4,7 +4,7 @@ use crate::support::again;
 use crate::support::credentials::delivered;
 use crate::support::keyed::{KeyedSubscription, number};
 use crate::support::rig::{LONG_WAIT, claim_up_to, final_failure, record, retryable, success};
-use hooks_core::db::Transaction;
+use hooks_postgres::Transaction;
 use hooks_testkit::http::get;
 use hooks_testkit::receiver::{Receiver, Script};
 use serde_json::json;

@@ -7,13 +7,13 @@ use crate::support::rig::{
     settings_context, success, tester,
 };
 use hooks_core::ExposeSecret as _;
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_domain::push::bulk_retry::{self, BulkFilter};
 use hooks_inspector_domain::push::error::OperatorError;
 use hooks_inspector_domain::push::{deliveries, secrets, subscriptions};
+use hooks_postgres::Connection;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{Outcome, RetrySchedule};
 use hooks_push_worker::attempt::outcome::judge;

@@ -3,8 +3,9 @@
 use crate::support::rig::{
     Rig, claim_one, claim_up_to, final_failure, record, record_all, result, success,
 };
-use hooks_core::db::{Connection, PROTOCOL_VERSION};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::FailureReason;
+use hooks_postgres::Connection;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{OnFailure, Outcome};
 use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery};

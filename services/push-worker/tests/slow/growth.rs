@@ -4,10 +4,9 @@
 use crate::support::rig::{
     Rig, SOURCE, backlog_size, claim_request, claim_up_to, count_claims_of, release,
 };
-use hooks_core::db::{
-    Connection, ConnectionOptions, DatabaseTarget, PROTOCOL_VERSION, Sql, connect,
-};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, Sql, connect};
 use hooks_push_worker::claim::batch::ClaimRequest;
 use hooks_push_worker::claim::plan::SEARCH_LIMITS;
 use hooks_push_worker::store::{self, LockRequest, STATEMENTS};
@@ -26,7 +25,7 @@ async fn partitions_in_plan(
     text: &str,
     args: &str,
 ) -> Vec<String> {
-    let text = hooks_core::db::number_parameters(text);
+    let text = hooks_postgres::number_parameters(text);
     let prepare = format!("prepare {name:?} as {text}");
     client
         .batch_execute(&prepare)

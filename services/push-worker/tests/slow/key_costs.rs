@@ -4,8 +4,9 @@
 use crate::support::rig::{
     Rig, SOURCE, claim, claim_request, claim_up_to, only_claim, record, record_all, result, success,
 };
-use hooks_core::db::{Connection, PROTOCOL_VERSION};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_postgres::Connection;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{DueReason, Outcome};
 use hooks_push_worker::store::{self, CursorMove, MatchingEvent};

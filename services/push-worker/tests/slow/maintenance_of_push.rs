@@ -3,8 +3,8 @@
 use crate::support::again;
 use crate::support::maintenance::{count, open, run, store, target};
 use crate::support::rig::{ALERT_TEXTS, Rig, claim_one, claim_up_to, record, retryable, success};
-use hooks_core::db::{Connection, ConnectionOptions, connect};
 use hooks_inspector_api::events::ReplayTargets;
+use hooks_postgres::{Connection, ConnectionOptions, connect};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::{TIMEOUT, until};

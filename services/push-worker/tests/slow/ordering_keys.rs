@@ -7,12 +7,12 @@ use crate::support::rig::{
     retryable, success, tester,
 };
 use futures_util::future::join_all;
-use hooks_core::db::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::push::bulk_retry::BulkFilter;
 use hooks_inspector_domain::push::error::OperatorError;
 use hooks_inspector_domain::push::{deliveries, subscriptions};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_push_api::LagCause;
 use hooks_push_worker::claim::batch::{self, ClaimRequest};
 use hooks_push_worker::claim::plan::Revisit;
@@ -155,7 +155,7 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
         _ if step == 16 => {
             let owner = rig.db.client().await;
             let expire = include_str!("../../src/maintenance/store/expire_backlog.sql");
-            let expire = hooks_core::db::number_parameters(expire);
+            let expire = hooks_postgres::number_parameters(expire);
             let from = time::OffsetDateTime::UNIX_EPOCH;
             let before = time::OffsetDateTime::now_utc() - time::Duration::HOUR;
             let age = format!(

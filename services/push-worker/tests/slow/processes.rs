@@ -290,7 +290,8 @@ async fn event_that_kills_its_worker_affects_no_other_event() {
 
 #[tokio::test]
 async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
-    use hooks_core::db::{PROTOCOL_VERSION, Transaction};
+    use hooks_core::db::PROTOCOL_VERSION;
+    use hooks_postgres::Transaction;
     use hooks_push_worker::claim::plan::{Quota, SEARCH_LIMITS, plan};
     use hooks_push_worker::store::{self, LockRequest, TakeRequest};
     for deletes in [true, false] {

@@ -1,7 +1,6 @@
 //! Retries one delivery, or replays one event, as the inspector does.
 
 use super::rig::tester;
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::SubscriptionBatch;
@@ -14,6 +13,7 @@ use hooks_inspector_domain::push::batch_replay::{
 };
 use hooks_inspector_domain::push::bulk_action::{ActionKey, STEP_SIZE};
 use hooks_inspector_domain::push::bulk_retry::{self, BulkFilter, RetrySummary};
+use hooks_postgres::Connection;
 
 pub async fn retry_where(
     db: &Connection,

@@ -2,9 +2,10 @@
 
 use super::credentials::subscribe;
 use super::rig::{Rig, SOURCE, claim_up_to, settings_context};
-use hooks_core::db::{Connection, PROTOCOL_VERSION};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_domain::push::subscriptions;
+use hooks_postgres::Connection;
 use hooks_push_api::{KeyRule, OrderingKey};
 use hooks_push_worker::store::{self, ClaimedDelivery, CursorMove, MatchingEvent, PageLimit};
 use hooks_testkit::config::ConfigFile;

@@ -2,7 +2,7 @@
 
 use hooks_core::Secret;
 use hooks_core::config::{Service, parse};
-use hooks_core::db::{Connection, DatabaseTarget};
+use hooks_postgres::{Connection, DatabaseTarget};
 use hooks_push_worker::config::PushConfig;
 use hooks_push_worker::maintenance::{self, MaintenanceReport, MaintenanceSettings, RunResult};
 use hooks_testkit::db::TestDb;

@@ -4,7 +4,7 @@
 use futures_util::future::BoxFuture;
 use hooks_core::Secret;
 use hooks_core::config::{Service, parse};
-use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, PROTOCOL_VERSION, connect};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::encode_headers;
 use hooks_core::secrets::sealed::Keyring;
@@ -12,6 +12,7 @@ use hooks_core::service::{Addresses, RunningService as _};
 use hooks_http1::destination::{Policy, Resolver};
 use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_domain::push::{SettingsContext, subscriptions};
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect};
 use hooks_push_api::settings::{NewSubscription, StartPosition};
 use hooks_push_api::{DueReason, Outcome};
 use hooks_push_worker::app::{self, Running};

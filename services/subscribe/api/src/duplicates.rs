@@ -1,11 +1,12 @@
 //! Duplicates of stored events, as ingest recorded them (`record_duplicate` in the schema).
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::{Timestamp, query};
+use hooks_core::Timestamp;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     FOR_EVENT =
         "select count, latest, redelivered_at
          from hooks_relay.duplicates

@@ -1,12 +1,12 @@
 //! Finds the day of an event from its sequence. The table `events` is partitioned by day, so a
 //! statement that knows the day reads only one partition.
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use tokio_postgres::Error;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     DAY_CONTAINING = include_str!("event_days/day_of.sql");
     DAY_AFTER = include_str!("event_days/day_after.sql");
 }

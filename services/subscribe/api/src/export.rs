@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_core::event::Event;
-use hooks_core::event::body_memory::{CHUNK_BYTES, ReservedMemory};
+use hooks_server::body_memory::{CHUNK_BYTES, ReservedMemory};
 use hooks_verify::Locations;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;

@@ -1,10 +1,10 @@
 //! Lets a service check whether the events that it keeps in memory still match the database.
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     REVISION =
         "select (select change_id from hooks_relay.erasure_revision) as last_erasure,
              hooks_relay.log_version() as log_version";

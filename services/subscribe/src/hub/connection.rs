@@ -2,8 +2,8 @@
 //! that it stays outside the pool, because the pool checks a connection before each use and may be
 //! busy with backfill reads.
 
-use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect, describe};
-use hooks_core::timing::backoff::ReconnectBackoff;
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect, describe};
 use parking_lot::Mutex;
 use std::future::Future;
 use std::sync::Arc;

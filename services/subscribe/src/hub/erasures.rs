@@ -3,7 +3,7 @@
 //! Listeners pause while the revision cannot be read.
 
 use super::Hub;
-use hooks_core::db::StoreError;
+use hooks_postgres::StoreError;
 use hooks_subscribe_api::revision::LogRevision;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -4,8 +4,9 @@
 
 use super::Hub;
 use crate::store::{self, SourceHead};
-use hooks_core::db::{ChangeHint, Connection, ListenState};
-use hooks_core::timing::backoff::ReconnectBackoff;
+use hooks_core::db::ChangeHint;
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::{Connection, ListenState};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;

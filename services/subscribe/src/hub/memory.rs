@@ -3,7 +3,7 @@
 
 use super::prepared::PreparedPage;
 use crate::frame::MAX_MESSAGE_BYTES;
-use hooks_core::server::quota::{Quota, QuotaShare};
+use hooks_server::quota::{Quota, QuotaShare};
 use tokio_util::task::AbortOnDropHandle;
 use uuid::Uuid;
 

@@ -3,7 +3,7 @@
 use super::Hub;
 use super::reader;
 use crate::store::{self, ReplayRow};
-use hooks_core::db::{Connection, ListenState};
+use hooks_postgres::{Connection, ListenState};
 use std::sync::Arc;
 
 /// The task that reads replay requests, and adds their events to the feeds.

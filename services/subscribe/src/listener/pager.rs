@@ -2,7 +2,7 @@
 //! from the database, one page at a time and for this listener alone.
 
 use crate::hub::{Feed, Hub, PageRequest, PreparedEvent, ReservedPage};
-use hooks_core::server::quota::QuotaShare;
+use hooks_server::quota::QuotaShare;
 use hooks_subscribe_api::MissedEvents;
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use crate::error::RequestError;
 use crate::store::{self, Token};
 use actix_web::http::header::AUTHORIZATION;
 use hooks_core::secrets::token;
-use hooks_core::server::admission::{self, RequestKind};
+use hooks_server::admission::{self, RequestKind};
 
 /// Returns the token of the request if it may read all of `sources`.
 ///

@@ -14,11 +14,11 @@ use actix_web::web::{Json, Path};
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_core::api::{Page, SearchPage};
-use hooks_core::db::Connection;
-use hooks_core::event::body_memory::{self, ReservedMemory};
-use hooks_core::server::admission::RequestKind;
 use hooks_core::timing::day::Day;
 use hooks_filter::EventSearch;
+use hooks_postgres::Connection;
+use hooks_server::admission::RequestKind;
+use hooks_server::body_memory::{self, ReservedMemory};
 use hooks_subscribe_api::duplicates::{self, Duplicates};
 use hooks_subscribe_api::export::{self, LineEndings, OpenLine};
 use hooks_subscribe_api::{

@@ -22,7 +22,7 @@ use crate::store::Database;
 use crate::watchers::TokenUse;
 use actix_web::{Handler, HttpResponse, Responder, web};
 use hooks_core::Clock;
-use hooks_core::event::body_memory::DownloadMemory;
+use hooks_server::body_memory::DownloadMemory;
 use hooks_subscribe_api::config::SubscribeSettings;
 use input::Input;
 use output::{Output, Schemas};

@@ -2,7 +2,7 @@
 
 use actix_web::body::BoxBody;
 use actix_web::{Either, HttpRequest, HttpResponse, Responder, web};
-use hooks_core::server::admission::EVENT_STREAM;
+use hooks_server::admission::EVENT_STREAM;
 use hooks_subscribe_api::{Notice, StreamEvent};
 use serde::Serialize;
 use std::marker::PhantomData;

@@ -9,7 +9,7 @@ use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use actix_web::web::{Path, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use hooks_core::FieldError;
-use hooks_core::server::admission::RequestKind;
+use hooks_server::admission::RequestKind;
 use hooks_subscribe_api::forward::{
     ForwardReport, MAX_REPORT_BYTES, TARGET_HEADER, WANTED_HEADER, WantedReports, check_origin,
 };

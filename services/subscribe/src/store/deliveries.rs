@@ -1,11 +1,11 @@
 //! The deliveries of an event. This service only reads them.
 
-use hooks_core::db::Connection;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use hooks_subscribe_api::EventDelivery;
 use tokio_postgres::Error;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     DELIVERIES = include_str!("deliveries.sql");
 }
 

@@ -1,13 +1,13 @@
 //! The results that `hooksctl forward` reports. This service can add them, but not read them.
 
-use hooks_core::db::Connection;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use hooks_subscribe_api::forward::ForwardReport;
 use tokio_postgres::Error;
 use tokio_postgres::types::Json;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     RECORD_FORWARD_RESULTS =
         "select from hooks_relay.record_forward_results($token_id, $source, $target, $results)";
 }

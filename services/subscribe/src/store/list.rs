@@ -1,15 +1,15 @@
 //! Lists stored events. Each statement reads one partition, and a request reads at most thirty.
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use hooks_subscribe_api::event_days::DaySpan;
 use hooks_subscribe_api::{ListQuery, Order};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
 // Both orders of a statement come from one file, so they take the same parameters.
-hooks_core::statements! {
+hooks_postgres::statements! {
     DAYS_NEWEST = concat!(
         include_str!("list_days.sql"), "order by first_sequence desc limit $max_rows::bigint");
     DAYS_OLDEST = concat!(

@@ -1,12 +1,12 @@
 //! The `listeners` table, which shows the open streams in the console.
 
-use hooks_core::db::Connection;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Inserts or updates one row per listener of an instance. Only that instance writes these
     /// rows.
     UPSERT_LISTENERS =

@@ -1,10 +1,11 @@
 //! Reads the log. Every statement on `events` limits the arrival time to one day; without that
 //! limit PostgreSQL plans and locks all partitions.
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::event::{Event, stored_body};
-use hooks_core::query;
+use hooks_core::db::stored_body;
+use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use hooks_subscribe_api::MissedEvents;
 use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use hooks_verify::{Header, Locations};
@@ -13,7 +14,7 @@ use std::collections::BTreeSet;
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The newest sequence of each source in `$sources` (text[]), and its arrival time. Also says
     /// whether this server is a standby, because a long-lived connection to a demoted primary would
     /// otherwise keep working unnoticed. Reads at most two rows per source, and locks none.

@@ -20,7 +20,8 @@ pub use log::{
 pub use replays::{ReplayRow, replay_head, replays};
 pub use tokens::{Token, find_token, record_token_use, valid_tokens};
 
-use hooks_core::db::{Pool, PooledConnection, Sql, Standby, StoreError};
+use hooks_core::db::Standby;
+use hooks_postgres::{Pool, PooledConnection, Sql, StoreError};
 use std::future::Future;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -38,7 +39,7 @@ pub fn statements() -> Vec<Sql> {
         tokens::STATEMENTS,
         hooks_subscribe_api::duplicates::STATEMENTS,
         hooks_subscribe_api::revision::STATEMENTS,
-        hooks_core::event::stored_body::STATEMENTS,
+        hooks_core::db::stored_body::STATEMENTS,
         hooks_subscribe_api::event_days::STATEMENTS,
     ]
     .concat()

@@ -1,13 +1,13 @@
 //! Replay requests: an operator asks to send an event again to all current listeners, or a user
 //! asks to send it to their own forwarder.
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The number of the newest replay request.
     REPLAY_HEAD = "select last_number from hooks_relay.replay_head";
 

@@ -1,11 +1,11 @@
 //! Bearer tokens. The database stores only their hashes.
 
-use hooks_core::db::{Connection, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use tokio_postgres::Error;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The valid token with hash `$hash`. `is_use_recorded` says whether its last use was written
     /// within the last minute.
     FIND_TOKEN =

@@ -2,13 +2,13 @@
 //! and with four hundred partitions none plans more than two.
 
 use crate::support::plans::connection;
-use hooks_core::db::number_parameters;
+use hooks_postgres::number_parameters;
 use hooks_subscribe::store::statements;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
 
 /// The number of partitions in the plan of a statement.
-async fn partitions(connection: &hooks_core::db::Connection, name: &str, values: &str) -> usize {
+async fn partitions(connection: &hooks_postgres::Connection, name: &str, values: &str) -> usize {
     let statement = statements()
         .into_iter()
         .find(|sql| sql.name == name)

@@ -98,14 +98,4 @@ macro_rules! text_enum {
 
 // Re-exported for the macros, so that crates which use the macros need not depend on these crates.
 #[doc(hidden)]
-pub use {bytes::BytesMut, tokio_postgres::types as sql};
-
-/// The error `must be a, b or c`.
-pub fn expected(choices: &[&str]) -> crate::FieldError {
-    match choices {
-        [others @ .., last] if !others.is_empty() => {
-            format!("must be {} or {last}", others.join(", ")).into()
-        }
-        _ => format!("must be {}", choices.concat()).into(),
-    }
-}
+pub use {bytes::BytesMut, hooks_input::expected, postgres_types as sql};

@@ -5,6 +5,7 @@
 //! provider's secret. All errors are reported together, each with its key and, if possible, its
 //! line.
 
+pub mod dev;
 mod managed;
 mod reader;
 mod recover;
@@ -12,20 +13,16 @@ mod renamed;
 mod retention;
 mod source;
 mod table;
-mod values;
-mod yaml;
-
-pub use crate::timing::duration::parse as parse_duration;
 
 pub use recover::{RecoverSettings, RecoveryProvider};
 pub use renamed::rename_advice;
 pub use retention::{Retention, RetentionSetting};
 pub use source::{DedupeWindow, ManagedState, Source, check_name};
-pub use table::{ConfigTable, resolve as resolve_variables};
-pub use values::{Env, absolute_url, size as parse_size};
-pub use yaml::NOT_A_STRING;
+pub use table::ConfigTable;
 
 use crate::{FieldError, Secret};
+use hooks_input::variables::Env;
+use hooks_input::yaml;
 use ipnet::IpNet;
 use reader::TopLevelReader;
 use sha2::{Digest, Sha256};

@@ -1,11 +1,11 @@
 //! Reads the top-level keys of the configuration file.
 
 use super::table::{ConfigTable, ErrorCollector};
-use super::values::absolute_url;
 use super::{
     Config, DedupeWindow, ListenSetting, Retention, RetentionSetting, Service, Source, source,
 };
 use crate::Secret;
+use hooks_input::url::absolute_url;
 use ipnet::IpNet;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -106,7 +106,7 @@ impl TopLevelReader<'_> {
         let Some(entries) = value.as_object() else {
             let message = format!(
                 "must be a mapping from source names to their settings, not {}",
-                crate::api::type_name(value)
+                hooks_input::type_name(value)
             );
             root.reject("sources", message);
             return BTreeMap::new();

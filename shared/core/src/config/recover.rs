@@ -210,8 +210,8 @@ fn is_plain_segment(segment: &str) -> bool {
 ///
 /// Requests contain the credential, so they must be encrypted unless they stay on this machine.
 fn parse_api_url(text: &str) -> Result<String, FieldError> {
-    let address = super::values::absolute_url(text)?;
-    let is_local = url::Url::parse(&address).is_ok_and(|url| crate::net::remote::is_loopback(&url));
+    let address = hooks_input::url::absolute_url(text)?;
+    let is_local = url::Url::parse(&address).is_ok_and(|url| hooks_net::remote::is_loopback(&url));
     if address.starts_with("https:") || is_local {
         return Ok(address);
     }

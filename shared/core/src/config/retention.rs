@@ -1,9 +1,9 @@
 //! The settings that say how long data is kept.
 
 use super::table::ConfigTable;
-use super::values::variable_name;
 use crate::FieldError;
 use crate::timing::period;
+use hooks_input::variables::variable_name;
 use std::time::Duration;
 
 /// How long data is stored. Values are ordered by length, so `Forever` is the greatest.

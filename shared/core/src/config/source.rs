@@ -3,8 +3,8 @@
 use super::recover::{RecoverSettings, RecoveryProvider};
 use super::retention::{Retention, RetentionSetting};
 use super::table::ConfigTable;
-use super::values::variable_name;
 use crate::{FieldError, Secret};
+use hooks_input::variables::variable_name;
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
@@ -43,7 +43,7 @@ impl DedupeWindow {
             return Ok(DedupeWindow::Off);
         }
 
-        let window = super::parse_duration(text)?;
+        let window = hooks_input::duration::parse(text)?;
         if window > Self::MAX {
             return Err(format!("`{text}` is too long: use at most 72h, or `off`").into());
         }
@@ -240,7 +240,7 @@ impl SourceReader<'_> {
             default_body_limit: self.defaults.body_size_limit,
             methods: methods(&table, &verifier),
             verifier,
-            public_url: table.parsed("public_url", super::values::absolute_url),
+            public_url: table.parsed("public_url", hooks_input::url::absolute_url),
             verify_token,
             cloudevents_origins: table.texts("cloudevents_origins").unwrap_or_default(),
             paused: table.flag("paused").unwrap_or(false),
@@ -354,7 +354,7 @@ impl SourceReader<'_> {
     }
 
     fn secret_file(&self, table: &ConfigTable<'_>, path: &str) -> Vec<Secret> {
-        match crate::secrets::secret_file::read(self.folder.join(path)) {
+        match hooks_input::secret_file::read(self.folder.join(path)) {
             Ok(secret) => vec![self.non_empty_secret(
                 table,
                 "secret_file",

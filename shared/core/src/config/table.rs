@@ -2,9 +2,9 @@
 //! at the first, and remembers which keys were read, so that the others can be reported as unknown.
 
 use super::rename_advice;
-use super::values::{self, Env};
 use crate::FieldError;
-use crate::api::type_name;
+use hooks_input::type_name;
+use hooks_input::variables::{Env, resolve};
 use serde_json::{Map, Value};
 use std::cell::RefCell;
 use std::time::Duration;
@@ -161,12 +161,12 @@ impl<'a> ConfigTable<'a> {
 
     /// Reads a duration, such as `30s`.
     pub fn duration(&self, key: &'static str) -> Option<Duration> {
-        self.parsed(key, super::parse_duration)
+        self.parsed(key, hooks_input::duration::parse)
     }
 
     /// Reads a size, such as `1MiB`, and returns it in bytes.
     pub fn size(&self, key: &'static str) -> Option<u64> {
-        self.parsed(key, values::size)
+        self.parsed(key, hooks_input::size::parse)
     }
 
     /// Reads a whole number from `min` to `max`, both included.
@@ -271,45 +271,6 @@ fn list_alphabetically(known_keys: &[&'static str]) -> String {
     names.join(", ")
 }
 
-/// Replaces the variables in all strings of a value.
-///
-/// # Errors
-/// If a reference is malformed, or its variable is not set. The error's field is the path below the
-/// value.
-pub fn resolve(value: &Value, env: Env<'_>) -> Result<Value, FieldError> {
-    Ok(match value {
-        Value::String(text) => Value::String(
-            values::interpolate(text, env).map_err(|error| FieldError::new("", error))?,
-        ),
-        Value::Array(items) => {
-            let mut resolved = Vec::with_capacity(items.len());
-            for (index, item) in items.iter().enumerate() {
-                resolved.push(
-                    resolve(item, env)
-                        .map_err(|error| prepend_step(format!("[{index}]"), error))?,
-                );
-            }
-            Value::Array(resolved)
-        }
-        Value::Object(map) => {
-            let mut resolved = Map::new();
-            for (key, item) in map {
-                resolved.insert(
-                    key.clone(),
-                    resolve(item, env).map_err(|error| prepend_step(format!(".{key}"), error))?,
-                );
-            }
-            Value::Object(resolved)
-        }
-        other => other.clone(),
-    })
-}
-
-/// Puts a step such as `[0]` or `.name` before the path of an error.
-fn prepend_step(step: String, error: FieldError) -> FieldError {
-    FieldError::new(step + &error.field, error.message)
-}
-
 /// The settings whose values are secrets, at any depth.
 const SECRET_KEYS: [&str; 3] = ["secret", "secrets", "verify_token"];
 
@@ -331,7 +292,7 @@ fn reject_unquoted_secrets(path: &str, value: &Value, errors: &ErrorCollector) {
             .iter()
             .any(|item| item.is_number() || item.is_boolean());
         if SECRET_KEYS.contains(&key.as_str()) && has_unquoted_item {
-            errors.add(path, super::yaml::NOT_A_STRING);
+            errors.add(path, hooks_input::yaml::NOT_A_STRING);
             continue;
         }
 

@@ -1,7 +1,7 @@
 //! Statements on one partition of the event log.
 
-use crate::db::{Connection, with_name};
 use crate::timing::day::Day;
+use hooks_postgres::{Connection, with_name};
 use tokio_postgres::{Error, Statement};
 
 /// A statement that reads the events of one day. It names that day's partition, because a

@@ -1,7 +1,7 @@
 //! The relay's NOTIFY channel, with which processes need not wait for their next poll. Losing a
 //! notification delays events but loses none (migrations/README.md, "Channel").
 
-use crate::db::{Connection, Hint};
+use hooks_postgres::{Connection, Hint};
 
 /// The channel's name.
 pub const CHANNEL: &str = "hooks";
@@ -49,7 +49,7 @@ impl Hint for ChangeHint {
     }
 }
 
-crate::statements! {
+hooks_postgres::statements! {
     NOTIFY = "select pg_notify($channel, $payload)";
 }
 
@@ -59,7 +59,7 @@ crate::statements! {
 /// If the connection is lost or read-only.
 pub async fn notify(connection: &Connection, payload: &str) -> Result<(), tokio_postgres::Error> {
     connection
-        .run(crate::query!(NOTIFY {
+        .run(hooks_postgres::query!(NOTIFY {
             channel: CHANNEL,
             payload
         }))

@@ -2,9 +2,9 @@
 //! build).
 
 use super::schema::{SchemaState, check_schema};
-use super::{Pool, StoreError};
-use crate::tasks::restarting;
-use crate::telemetry::readiness::Readiness;
+use hooks_postgres::{Pool, StoreError};
+use hooks_telemetry::readiness::Readiness;
+use hooks_telemetry::tasks::restarting;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 

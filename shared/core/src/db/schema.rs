@@ -1,7 +1,7 @@
 //! Checks whether the database schema fits this build. Only `hooksctl migrate` changes the schema.
 
-use super::connection::Connection;
-use crate::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 
 /// The newest migration that this build knows.
 pub const SCHEMA_VERSION: i32 = 115;
@@ -54,7 +54,7 @@ impl SchemaState {
     }
 }
 
-crate::statements! {
+hooks_postgres::statements! {
     EXISTS = "select to_regclass('hooks_relay.schema_versions') is not null as exists";
     VERSION =
         "select version, oldest_build,

@@ -2,11 +2,13 @@
 //! committed when the read began, so callers do not need to know which server responds. If the
 //! standby cannot guarantee that, callers read from the primary.
 
-use super::{ConnectionOptions, DatabaseTarget, FromRow, Pool, PooledConnection, StoreError, pool};
-use crate::query;
-use crate::tasks::restarting;
-use crate::telemetry::metrics::Metrics;
-use crate::telemetry::readiness::Readiness;
+use hooks_postgres::query;
+use hooks_postgres::{
+    ConnectionOptions, DatabaseTarget, FromRow, Pool, PooledConnection, StoreError, pool,
+};
+use hooks_telemetry::metrics::Metrics;
+use hooks_telemetry::readiness::Readiness;
+use hooks_telemetry::tasks::restarting;
 use prometheus_client::metrics::gauge::Gauge;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +30,7 @@ const CHOICE_LIMIT: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-crate::statements! {
+hooks_postgres::statements! {
     /// The primary's WAL position and timeline, and the identity of its cluster and database.
     WRITTEN =
         "select pg_current_wal_flush_lsn() as position, hooks_relay.current_timeline() as timeline,
@@ -203,7 +205,7 @@ impl Standby {
         let primary: PrimaryState = self.primary.get().await?.one(query!(WRITTEN)).await?;
         let connection = self.pool.get().await?;
         let deadline = Instant::now() + MAX_LAG;
-        let query = crate::query!(REPLAYED {
+        let query = hooks_postgres::query!(REPLAYED {
             position: primary.position,
             timeline: primary.timeline,
             cluster: primary.cluster,

@@ -2,7 +2,7 @@
 
 use crate::FieldError;
 use crate::config::{Config, ListenSetting};
-use crate::db::DatabaseTarget;
+use hooks_postgres::DatabaseTarget;
 
 impl Config {
     /// The database of `database_url`.

@@ -1,17 +1,14 @@
 //! Stored events. Their headers are stored as bytes: one `name:value` line per header, in their
 //! original order and spelling.
 
-pub mod body_memory;
 pub mod delivery;
+pub mod hops;
 pub mod ids;
-pub mod stored_body;
 
-use crate::db::FromRow;
 use bytes::Bytes;
 use hooks_verify::Header;
 use std::net::IpAddr;
 use time::OffsetDateTime;
-use tokio_postgres::Row;
 
 /// Marks a sample event from `hooksctl send`. Such an event is no evidence that the source's
 /// provider is sending.
@@ -57,31 +54,6 @@ impl Event {
     /// What clients see as `provider_id`: the provider's id or, if there is none, the relay's.
     pub fn provider_or_event_id(&self) -> &str {
         self.provider_id.as_deref().unwrap_or(&self.event_id)
-    }
-}
-
-impl FromRow for Event {
-    fn from_row(row: &Row) -> Self {
-        Self::try_from_row(row).expect("the columns of an event")
-    }
-
-    fn try_from_row(row: &Row) -> Result<Self, tokio_postgres::Error> {
-        Ok(Self {
-            source: row.try_get("source")?,
-            sequence: row.try_get("sequence")?,
-            received_at: row.try_get("received_at")?,
-            event_id: row.try_get("event_id")?,
-            provider_id: row.try_get("provider_id")?,
-            event_type: row.try_get("event_type")?,
-            provider_timestamp: row.try_get("provider_timestamp")?,
-            method: row.try_get("method")?,
-            target: row.try_get("target")?,
-            headers: decode_headers(row.try_get("headers")?),
-            has_raw_headers: row.try_get("exact")?,
-            remote_addr: row.try_get("remote_addr")?,
-            body: Bytes::from(row.try_get::<_, Vec<u8>>("body")?),
-            body_sha256: row.try_get("body_sha256")?,
-        })
     }
 }
 

@@ -1,6 +1,4 @@
-//! Reads, encrypts and hashes secrets.
+//! Encrypts and hashes secrets.
 
-pub mod key_check;
 pub mod sealed;
-pub mod secret_file;
 pub mod token;

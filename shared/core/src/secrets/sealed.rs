@@ -7,12 +7,12 @@
 //! can decrypt. To rotate, insert a new pair at the beginning, run `hooksctl admin reencrypt`, and
 //! remove the old pair. Instead of a pair, a key can also be random text without colons and spaces.
 
-use crate::config::Env;
 use crate::{ExposeSecret as _, FieldError, Secret};
 use aes_gcm::aead::{Aead, KeyInit, Payload};
 use aes_gcm::{Aes256Gcm, Nonce};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hooks_input::variables::Env;
 use rand::RngCore;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
@@ -186,7 +186,7 @@ impl Keyring {
         let (name, text) = if let Some(text) = variable(KEYS_VARIABLE) {
             (KEYS_VARIABLE, Secret::from(text))
         } else if let Some(path) = variable(KEYS_FILE_VARIABLE) {
-            let text = crate::secrets::secret_file::read(&path).map_err(|error| {
+            let text = hooks_input::secret_file::read(&path).map_err(|error| {
                 format!("{KEYS_FILE_VARIABLE}: `{path}` cannot be read: {error}")
             })?;
             (KEYS_FILE_VARIABLE, text)

@@ -2,11 +2,11 @@
 //! work, or why not) and `/metrics` (in Prometheus' text format, or in OpenMetrics if the client
 //! prefers it).
 
-use crate::server::{Server, ServerOptions};
-use crate::telemetry::metrics::{Metrics, to_prometheus_text};
-use crate::telemetry::readiness::Readiness;
 use actix_web::http::header::{Accept, Header as _};
 use actix_web::{HttpRequest, HttpResponse, web};
+use hooks_server::{Server, ServerOptions};
+use hooks_telemetry::metrics::{Metrics, to_prometheus_text};
+use hooks_telemetry::readiness::Readiness;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

@@ -3,10 +3,10 @@
 
 use super::settings::{RetentionSettings, ServiceConfig};
 use crate::config::Service;
-use crate::db::{Connection, Pool, StoreError};
-use crate::query;
 use crate::sources::RecordedRetentions;
-use crate::tasks::restarting;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, Pool, StoreError};
+use hooks_telemetry::tasks::restarting;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -17,7 +17,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// inspector's API waits only five seconds for the heartbeats to report the new revision.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-crate::statements! {
+hooks_postgres::statements! {
     HEARTBEAT =
         "with recorded_file as (
              insert into hooks_relay.config_files (config_hash) values ($config_hash)

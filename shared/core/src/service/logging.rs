@@ -1,6 +1,6 @@
 //! The log of the relay's programs, as `HOOKS_LOG_LEVEL` and `HOOKS_LOG_FORMAT` ask for it.
 
-use crate::telemetry::logging::{self, LogSettings};
+use hooks_telemetry::logging::{self, LogSettings};
 use log::LevelFilter;
 
 /// The log targets by which `hooksctl dev` recognizes records. It never matches their messages,

@@ -2,15 +2,17 @@
 
 pub mod admin;
 pub mod allocator;
-pub mod dev;
 mod error;
 mod healthcheck;
 mod instance;
+pub mod key_check;
 pub mod logging;
 pub mod production;
 mod runtime;
 mod settings;
 mod signals;
+#[cfg(feature = "spans")]
+pub mod spans;
 
 pub use error::StartError;
 pub use runtime::{Addresses, ServiceRuntime};

@@ -5,9 +5,9 @@
 use super::store::SourceDefinition;
 use super::{SecretBinding, SecretField, SourceEntry, fingerprint};
 use crate::config::{Config, ManagedState, Source};
-use crate::db::FromRow as _;
 use crate::secrets::sealed::{KEYS_VARIABLE, Keyring};
 use crate::{ExposeSecret as _, FieldError, Secret};
+use hooks_postgres::FromRow as _;
 use serde_json::Value;
 use std::sync::Arc;
 use time::OffsetDateTime;

@@ -2,12 +2,12 @@
 //! change about them: only a key that somebody has written shortens one (ADR 44).
 
 use crate::config::{Config, Retention, RetentionSetting, Source};
-use crate::db::{Connection, StoreError};
-use crate::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, StoreError};
 use std::collections::HashMap;
 use tokio_postgres::Row;
 
-crate::statements! {
+hooks_postgres::statements! {
     /// The retention of the sources with the names `$only`, or of all sources if that is null.
     SOURCES =
         "select name, extract(epoch from retention)::float8 as seconds, ambiguous_retention,

@@ -1,11 +1,11 @@
 //! The statements that read managed sources.
 
-use crate::db::FromRow;
+use hooks_postgres::FromRow;
 use serde_json::Value;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-crate::statements! {
+hooks_postgres::statements! {
     pub(super) REVISION =
         "select revision, change_id, clock_timestamp() as now from hooks_relay.source_revision";
 

@@ -3,10 +3,10 @@
 
 use super::{LiveSources, MAX_SECRETS, SecretBinding, SecretField, SourceEntry, SourcesSnapshot};
 use crate::config::{self, Config, ConfigTable, ReadConfig, Retention, Service};
-use crate::db::{self, ConnectionOptions, Pool};
 use crate::secrets::sealed::Keyring;
 use crate::service::{Addresses, RetentionSettings, ServiceConfig, ServiceRuntime};
 use crate::{ExposeSecret as _, Secret};
+use hooks_postgres::{ConnectionOptions, Pool};
 use hooks_testkit::db::TestDb;
 use std::path::Path;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ impl Fixture {
 
 fn pool(config: &Config) -> Pool {
     let target = config.primary_target().expect("a URL");
-    db::pool(
+    hooks_postgres::pool(
         &target,
         ConnectionOptions::service("test"),
         2,
@@ -373,7 +373,7 @@ async fn revision_is_reported_only_after_it_was_applied() {
         let result = if *allowed.borrow() {
             Ok(())
         } else {
-            Err(db::StoreError::Unusable("not yet".to_owned()))
+            Err(hooks_postgres::StoreError::Unusable("not yet".to_owned()))
         };
         std::future::ready(result)
     });

@@ -1,9 +1,9 @@
 //! UTC days. The event log has one partition per day, and each statement on the log reads only one
 //! partition.
 
+use postgres_types::{FromSql, Type};
 use std::error::Error;
 use time::{Date, OffsetDateTime, Time, UtcOffset};
-use tokio_postgres::types::{FromSql, Type};
 
 /// A calendar day in UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,8 +1,6 @@
-//! Clocks, days, durations and timestamps.
+//! Clocks, days, periods and timestamps.
 
-pub mod backoff;
 pub mod clock;
 pub mod day;
-pub mod duration;
 pub mod period;
 pub mod timestamp;

@@ -1,11 +1,11 @@
 //! Times in the API: RFC 3339 in UTC, without trailing zeros.
 
+use postgres_types::{FromSql, Type as SqlType};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use time::format_description::BorrowedFormatItem;
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
-use tokio_postgres::types::{FromSql, Type as SqlType};
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, SchemaFormat, SchemaType, Type};
 
 /// The format of a browser's date and time field.

@@ -5,8 +5,8 @@
 
 use crate::proxied::ProxiedHosts;
 use futures_util::future::BoxFuture;
-use hooks_core::net::remote::is_localhost;
-use hooks_core::net::untrusted_url;
+use hooks_net::remote::is_localhost;
+use hooks_net::untrusted_url;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;

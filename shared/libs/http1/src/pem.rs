@@ -1,10 +1,10 @@
 //! TLS clients with their own certificate authorities and client certificate.
 
 use crate::stream::{builder, connector, machine_roots};
-use hooks_core::net::certificate_verifier::{
+use hooks_input::key_format::other_format;
+use hooks_net::certificate_verifier::{
     CertificateChecks, LenientVerifier, TrustedCertificates, provider,
 };
-use hooks_core::net::tls_error::other_format;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

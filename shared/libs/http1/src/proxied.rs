@@ -1,6 +1,6 @@
 //! Decides which receivers are reached through `push.proxy`.
 
-use hooks_core::net::remote::is_localhost;
+use hooks_net::remote::is_localhost;
 use ipnet::IpNet;
 use std::net::IpAddr;
 use url::Host;

@@ -2,7 +2,7 @@
 //! to get a client certificate for one path. rustls refuses, but it only queues the refusal until
 //! the next write. We are reading the response by then, so both sides would wait for each other.
 
-use hooks_core::net::tls_error::{Renegotiation, rustls_error};
+use hooks_net::tls_error::{Renegotiation, rustls_error};
 use rustls::{AlertDescription, Error, ProtocolVersion};
 use std::io;
 use std::pin::Pin;

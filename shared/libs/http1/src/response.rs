@@ -2,7 +2,7 @@
 //! line and headers), the beginning of the body, and whether the connection can be reused.
 
 use crate::stream::Io;
-use hooks_core::net::tls_error::ONLY_HTTP2;
+use hooks_net::tls_error::ONLY_HTTP2;
 use socket2::SockRef;
 use std::io::{Error, ErrorKind, Result};
 use std::pin::pin;

@@ -1,8 +1,8 @@
 //! Plain and TLS connections.
 
 use crate::renegotiation::RenegotiationGuard;
-use hooks_core::net::certificate_verifier::provider;
-use hooks_core::net::tls_error::explain;
+use hooks_net::certificate_verifier::provider;
+use hooks_net::tls_error::explain;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use std::pin::pin;

@@ -27,7 +27,7 @@ mod summary;
 mod verdict;
 mod verifier;
 
-pub use config::responses::{Ack, is_active_content};
+pub use config::responses::Ack;
 pub use config::scheme_tree::is_published;
 pub use config::settings::VerifierSettings;
 pub use error::{CertificateError, RecordError, SettingsError, SignError};

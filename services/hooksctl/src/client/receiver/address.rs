@@ -1,10 +1,10 @@
 //! Parses the address given with `--to`.
 
 use crate::error::CommandError;
-use hooks_core::net::remote::is_loopback;
-use hooks_core::service::dev::{COMPOSE_HOST, in_compose};
+use hooks_core::config::dev::{COMPOSE_HOST, in_compose};
 use hooks_http1::{Route, request_target};
 use hooks_inspector_api::push::complete_url;
+use hooks_net::remote::is_loopback;
 use url::Url;
 
 const EXAMPLES: &str = "write a port such as 3000, or a URL such as http://localhost:3000/webhooks";

@@ -1,9 +1,9 @@
 //! Sends requests to one target and reuses the connection.
 
 use super::{TargetUrl, Trust};
-use hooks_core::net::remote::is_localhost;
 use hooks_http1::destination::LOOPBACK;
 use hooks_http1::{ConnectError, Connection, Connector, Request, ResponseHead, Route};
+use hooks_net::remote::is_localhost;
 use hooks_outgoing::handler_error::{HandlerError, MAX_READ_BYTES, is_error};
 use hooks_verify::mask::Secrets;
 use std::io::ErrorKind;
@@ -168,7 +168,7 @@ impl TargetClient {
 
     fn send_error(&self, error: &std::io::Error) -> TargetError {
         let address = self.target.describe_address();
-        if let Some(problem) = hooks_core::net::tls_error::client_certificate_problem(error) {
+        if let Some(problem) = hooks_net::tls_error::client_certificate_problem(error) {
             TargetError::ClientCertificate(address, problem)
         } else if error.kind() == ErrorKind::InvalidData {
             TargetError::NotHttp(address, error.to_string())

@@ -4,9 +4,9 @@
 use crate::error::CommandError;
 use crate::platform::tls;
 use anyhow::{Context, Result};
-use hooks_core::net::certificate_verifier::LenientVerifier;
-use hooks_core::net::tls_error::other_format;
 use hooks_http1::PemSettings;
+use hooks_input::key_format::other_format;
+use hooks_net::certificate_verifier::LenientVerifier;
 use rustls::ClientConfig;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -6,9 +6,9 @@ use crate::database::{self, restore, store};
 use crate::error::CommandError;
 use crate::output::{counted, done, hooksctl, line, note, with_commands};
 use anyhow::Result;
-use hooks_core::db::ConnectionOptions;
-use hooks_core::query;
 use hooks_inspector_api::store::restore::{RestoreState, state};
+use hooks_postgres::ConnectionOptions;
+use hooks_postgres::query;
 use serde_json::json;
 
 /// What a restore undoes, and how to start safely. `guides/back-up.md` has the details.

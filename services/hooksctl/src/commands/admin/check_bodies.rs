@@ -8,8 +8,8 @@ use crate::interrupt::unless_interrupted;
 use crate::output::fields::json_line;
 use crate::output::{Screen, line};
 use anyhow::{Context, Result};
-use hooks_core::db::{Connection, ConnectionOptions, FromRow};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions, FromRow};
 use serde::Serialize;
 use time::Date;
 

@@ -9,14 +9,14 @@ use crate::database::{self, migrations, store};
 use crate::whole_config::WholeConfig;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use hooks_core::config::{self, Config, Retention, Service};
-use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget};
-use hooks_core::query;
-use hooks_core::secrets::key_check::{self, NeededSecrets};
 use hooks_core::secrets::sealed::Keyring;
+use hooks_core::service::key_check::{self, NeededSecrets};
 use hooks_core::service::production;
 use hooks_core::timing::period;
 use hooks_http1::destination::Policy;
 use hooks_inspector_api::config::parse_heartbeat_url;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget};
 use std::path::PathBuf;
 
 /// Check the settings of the all-in-one image, and migrate its database

@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::database::{self, restore};
 use crate::output::{done, line};
 use anyhow::Result;
-use hooks_core::db::ConnectionOptions;
+use hooks_postgres::ConnectionOptions;
 use serde_json::json;
 
 pub(crate) async fn run(global: &Global) -> Result<()> {

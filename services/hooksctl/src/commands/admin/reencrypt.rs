@@ -9,10 +9,10 @@ use crate::error::CommandError;
 use crate::output::fields::json_line;
 use crate::output::{hooksctl, note};
 use anyhow::Result;
-use hooks_core::db::{Connection, ConnectionOptions, FromRow};
-use hooks_core::query;
 use hooks_core::secrets::sealed::{Keyring, OpenError, SecretLocation};
 use hooks_core::sources::{SecretBinding, SecretField};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions, FromRow};
 use hooks_push_api::encrypted_settings;
 use serde::Serialize;
 

@@ -12,12 +12,10 @@ use crate::output::{duration, hooksctl, printable, rfc3339};
 use crate::whole_config::WholeConfig;
 use anyhow::Result;
 use hooks_core::config::ListenSetting;
-use hooks_core::db::{
-    Connection, ConnectionOptions, DatabaseTarget, SchemaState, check_schema,
-    connect_allowing_read_only,
-};
-use hooks_core::query;
+use hooks_core::db::{SchemaState, check_schema};
 use hooks_ingest_api::store_problems::store_problems;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect_allowing_read_only};
 use hooks_push_api::retention::{OnConflict, Retentions};
 use std::time::{Duration, Instant};
 

@@ -5,9 +5,9 @@ use super::report::DoctorReport;
 use crate::database::statement_error;
 use crate::output::hooksctl;
 use anyhow::Result;
-use hooks_core::db::Connection;
 use hooks_inspector_api::problems::ProblemKind;
 use hooks_inspector_api::store::restore::{self, RestoreState};
+use hooks_postgres::Connection;
 
 /// Reports a copy, and a restored dump until somebody runs `admin after-restore`.
 pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {

@@ -1,8 +1,7 @@
 //! Checks whether PostgreSQL's notifications arrive, which they don't through a transaction pooler.
 
-use hooks_core::db::{
-    CHANNEL, ConnectionOptions, DatabaseTarget, StoreError, connect, connect_and_listen, notify,
-};
+use hooks_core::db::{CHANNEL, notify};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, StoreError, connect, connect_and_listen};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 

@@ -8,7 +8,7 @@ use crate::client::stream::{Comment, ConnectionEnd, StreamConnection, StreamItem
 use crate::error::{Exit, ExitExt as _, first_line};
 use crate::output::{duration, note};
 use anyhow::Result;
-use hooks_core::net::remote::is_loopback;
+use hooks_net::remote::is_loopback;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 

@@ -58,7 +58,7 @@ async fn wait_for_cursor(cursor: &CursorFile, expected: i64) {
 
 #[tokio::test]
 async fn events_that_become_stale_during_an_outage_are_skipped() {
-    hooks_core::net::https::install_tls_provider();
+    hooks_net::https::install_tls_provider();
     let relay = stream_relay_from(&format!(
         "sources:\n  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n    \
          skew_window: 3s\n"

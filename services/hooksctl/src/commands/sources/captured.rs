@@ -7,11 +7,11 @@ use crate::error::CommandError;
 use crate::output::{hooksctl, line, note, rfc3339};
 use anyhow::Result;
 use hooks_core::ExposeSecret as _;
-use hooks_core::db::{Connection, ConnectionOptions};
-use hooks_core::query;
 use hooks_core::secrets::sealed::SecretLocation;
 use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_api::store::captured;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, ConnectionOptions};
 use serde_json::json;
 use time::OffsetDateTime;
 

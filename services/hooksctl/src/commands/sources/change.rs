@@ -9,7 +9,7 @@ use crate::output::confirm::{confirm, prompt};
 use crate::output::fields::time;
 use crate::output::{Hint, counted, hooksctl, note, printable};
 use anyhow::{Context as _, Result};
-use hooks_core::config::parse_duration;
+use hooks_input::duration;
 use hooks_inspector_api::push::BulkCancel;
 use hooks_inspector_api::sources::{
     ChangedSource, ManagedBy, NewSource, NewSourceSecret, SourceChange, SourceStatus,
@@ -230,7 +230,7 @@ pub struct SetSecretArgs {
     #[arg(long, conflicts_with_all = ["overlap", "now", "cancel_undelivered"])]
     from_provider: bool,
     /// How long the old secret stays valid [default: 24h]
-    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
+    #[arg(long, value_parser = duration::parse, value_name = "DURATION")]
     overlap: Option<Duration>,
     /// Invalidate the old secret now
     ///

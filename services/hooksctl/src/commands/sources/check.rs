@@ -15,7 +15,7 @@ use crate::whole_config::WholeConfig;
 use anyhow::Result;
 use hooks_core::config::{self, Config, ConfigError, DedupeWindow, Retention, Service, Source};
 use hooks_core::sources::{RecordedRetentions, SourceEntry};
-use hooks_core::timing::duration::ExactDuration;
+use hooks_input::duration::ExactDuration;
 use hooks_verify::{
     Ack, DuplicatePolicy, Reason, SchemeSummary, Setup, Verifier, VerifierSettings, credentials,
     preset, public_address, stale_after,

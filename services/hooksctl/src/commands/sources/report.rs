@@ -7,9 +7,9 @@ use crate::discovery::ingest_url;
 use crate::output::fields::json_line;
 use crate::output::{Hint, done, hooksctl, labelled_command, line, note, printable, quoted};
 use anyhow::Result;
-use hooks_core::net::remote::is_loopback;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::sources::{ChangedSource, Source, SourceStatus};
+use hooks_net::remote::is_loopback;
 use hooks_verify::{HANDSHAKE_NOTE, SecretOrigin, Setup, can_sign, has_handshakes, preset};
 use url::Url;
 

@@ -15,8 +15,8 @@ use crate::output::fields::{json_line, warn_about};
 use crate::output::{done, hooksctl, labelled_command, line, note, printable, quoted};
 use anyhow::Result;
 use hooks_core::Timestamp;
-use hooks_core::config::parse_duration;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_input::duration;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::events::SearchQuery;
 use hooks_inspector_api::push::{
@@ -429,7 +429,7 @@ pub struct SetSecretArgs {
     /// How long the old secret stays valid [default: 24h]
     ///
     /// Secrets from earlier rotations end by then too. Without this option, they keep their time.
-    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
+    #[arg(long, value_parser = duration::parse, value_name = "DURATION")]
     overlap: Option<Duration>,
     /// Invalidate all old secrets now
     #[arg(long, conflicts_with = "overlap")]

@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_core::ExposeSecret as _;
-use hooks_core::secrets::secret_file;
+use hooks_input::secret_file;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{Token, UpdateUserRequest, User, UserQuery};
 use serde_json::json;

@@ -7,7 +7,7 @@ use super::{repeatable, statement_error};
 use crate::error::CommandError;
 use crate::output::printable;
 use anyhow::{Context, Result};
-use hooks_core::db::{Connection, transaction};
+use hooks_postgres::{Connection, transaction};
 use refinery_core::Migration;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};

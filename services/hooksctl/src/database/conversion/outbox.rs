@@ -4,7 +4,7 @@
 use crate::database::statement_error;
 use crate::error::CommandError;
 use anyhow::{Context, Result};
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 
 /// Names every object instead of using `cascade`, because an application may keep its own objects
 /// in a schema of this name, or have views and triggers that depend on the outbox.

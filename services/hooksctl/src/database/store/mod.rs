@@ -1,7 +1,7 @@
 //! The SQL statements of the commands that use the database. A test prepares each of them on the
 //! migrated schema.
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     pub CREATE_ADMIN_INVITE = include_str!("create_admin_invite.sql");
 
     pub RECORD_BUILT_IN_FILE = include_str!("record_built_in_file.sql");
@@ -264,7 +264,7 @@ mod tests {
             .chain(hooks_inspector_api::store::captured::STATEMENTS)
         {
             client
-                .prepare(&hooks_core::db::number_parameters(sql.text))
+                .prepare(&hooks_postgres::number_parameters(sql.text))
                 .await
                 .unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
         }

@@ -16,7 +16,7 @@ use crate::process::{is_alive, program_name, signal};
 use anyhow::{Context, Result, bail};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
-use hooks_core::db::{Connection, ConnectionOptions, DatabaseTarget, connect};
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect};
 use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 use std::fs::OpenOptions;

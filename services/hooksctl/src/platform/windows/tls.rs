@@ -4,7 +4,7 @@
 //! store would be incomplete. Verification is therefore left to Windows, unless `SSL_CERT_FILE` or
 //! `SSL_CERT_DIR` names the authorities to trust.
 
-use hooks_core::net::https::has_own_authorities;
+use hooks_net::https::has_own_authorities;
 use rustls::ClientConfig;
 use rustls_platform_verifier::Verifier;
 use std::sync::Arc;

@@ -5,8 +5,9 @@ mod oidc;
 
 pub use oidc::OidcSettings;
 
-use hooks_core::config::{ConfigTable, RetentionSetting, Service, absolute_url};
+use hooks_core::config::{ConfigTable, RetentionSetting, Service};
 use hooks_core::{FieldError, Secret};
+use hooks_input::url::absolute_url;
 use hooks_push_api::retention::read_audit_retention;
 use std::time::Duration;
 use url::Url;

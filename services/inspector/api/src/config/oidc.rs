@@ -1,8 +1,8 @@
 //! `inspector.oidc`: single sign-on.
 
 use hooks_core::config::{ConfigTable, Service};
-use hooks_core::net::remote::is_loopback;
 use hooks_core::{FieldError, Secret};
+use hooks_net::remote::is_loopback;
 use std::time::Duration;
 use url::Url;
 
@@ -42,7 +42,7 @@ impl OidcSettings {
         if let Some(secret) = table.raw("client_secret")
             && !secret.is_string()
         {
-            table.reject("client_secret", hooks_core::config::NOT_A_STRING);
+            table.reject("client_secret", hooks_input::yaml::NOT_A_STRING);
         }
         let secret = if service == Service::Inspector {
             table.parsed("client_secret", not_empty)

@@ -1,6 +1,6 @@
 //! The short forms of a receiver's URL, which commands and forms accept.
 
-use hooks_core::service::dev::{COMPOSE_HOST, in_compose};
+use hooks_core::config::dev::{COMPOSE_HOST, in_compose};
 use std::borrow::Cow;
 
 /// Expands `3000`, `:3000/webhooks` and `localhost:3000/webhooks` to full URLs. Any other text is

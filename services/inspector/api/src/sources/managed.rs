@@ -3,7 +3,7 @@
 
 use super::Source;
 use hooks_core::FieldError;
-use hooks_core::api::body::{missing, take, unknown};
+use hooks_input::body::{missing, take, unknown};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};

@@ -1,13 +1,13 @@
 //! Writes the audit log. Call [`record`] in the transaction of the action, if there is one.
 
 use crate::audit::{AuditAction, AuditOutcome};
-use hooks_core::db::Connection;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use serde_json::Value;
 use std::net::IpAddr;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Adds an action, done or rejected.
     RECORD_AUDIT =
         "insert into hooks_relay.audit (

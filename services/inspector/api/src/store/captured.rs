@@ -4,13 +4,14 @@
 
 use crate::audit::AuditAction;
 use crate::store::audit::{Actor, AuditEntry, record};
-use hooks_core::db::{Connection, transaction};
-use hooks_core::{Timestamp, query};
+use hooks_core::Timestamp;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     ACCEPT_SECRET = include_str!("captured/accept_secret.sql");
 }
 

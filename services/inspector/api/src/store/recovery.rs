@@ -3,9 +3,9 @@
 
 use crate::audit::AuditAction;
 use crate::store::audit::{self, Actor, AuditEntry};
-use hooks_core::db::{Connection, transaction};
-use hooks_core::query;
 use hooks_ingest_api::recovery::{Recovery, RecoveryRequest, RequestedRecovery};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use std::time::Duration;
 use tokio_postgres::Error;
@@ -14,7 +14,7 @@ use tokio_postgres::types::Json;
 /// How long to wait for the result of a run. Ingest stops a run after eight minutes.
 pub const FINISHED_WITHIN: Duration = Duration::from_secs(600);
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Requests a run that recovers the recent events of a source. A dry run only counts them.
     REQUEST_RECOVERY =
         "update hooks_relay.recoveries

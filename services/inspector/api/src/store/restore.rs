@@ -1,10 +1,10 @@
 //! Whether the database is a restored dump or a copy (ADR 17).
 
-use hooks_core::db::Connection;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use tokio_postgres::Error;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     RESTORE_STATE =
         "select hooks_relay.is_unconfirmed_restore() as is_unconfirmed,
              hooks_relay.is_unreviewed_restore() as is_unreviewed,

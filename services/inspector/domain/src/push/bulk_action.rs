@@ -19,10 +19,11 @@ use super::store::statements::{
 };
 use super::transaction::lock_unless_deleted;
 use crate::event_log::store::time_limit::allow_longer;
-use hooks_core::db::{Connection, notify_or_log, transaction};
+use hooks_core::db::notify_or_log;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_inspector_api::store::audit::Actor;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;

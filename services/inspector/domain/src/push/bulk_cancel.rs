@@ -10,12 +10,12 @@ use super::store::statements::{
 };
 use super::subscriptions::{self, waiting};
 use super::transaction::lock;
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_core::query;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::Delivery;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Instant;

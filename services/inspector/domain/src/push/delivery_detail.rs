@@ -6,10 +6,11 @@ use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::event_log::schemes::Schemes;
 use crate::wording::{backing_off, capped, counted, state_cause, time_left};
-use hooks_core::db::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
+use hooks_core::Timestamp;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
-use hooks_core::{Timestamp, query};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentFailure};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
 use hooks_push_api::{
     DueReason, Outcome, RetrySchedule, SignatureRenewal, SigningScheme, SubscriptionState,
     WindowReason,

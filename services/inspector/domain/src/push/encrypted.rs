@@ -2,11 +2,11 @@
 
 use super::error::OperatorError;
 use super::store::statements::ENCRYPTED_SETTINGS;
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_core::secrets::sealed::{Keyring, OpenError};
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use hooks_push_api::encrypted::EncryptedSettings;
 use hooks_push_api::encrypted_settings::open;
 use std::collections::HashMap;

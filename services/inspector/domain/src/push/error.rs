@@ -1,9 +1,9 @@
 //! Errors of operators' actions.
 
 use hooks_core::FieldError;
-use hooks_core::db::StoreError;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::push::StateWord;
+use hooks_postgres::StoreError;
 use hooks_push_api::encrypted::EncryptedSetting;
 
 /// Why an operator's action failed. The failed transaction has changed nothing, but a bulk action

@@ -6,9 +6,9 @@
 
 use super::error::OperatorError;
 use super::store::statements::{NEWEST_OF_KEYS, REPLACE_FAILED};
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 use std::collections::HashMap;
 use uuid::Uuid;
 

@@ -5,9 +5,9 @@
 use super::error::OperatorError;
 use super::recipients::key_hash;
 use super::store::statements::{ASSIGN_KEYS, OLDEST_OPEN};
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::Connection;
+use hooks_postgres::query;
 use hooks_push_api::KeyRule;
 use std::collections::BTreeMap;
 use uuid::Uuid;

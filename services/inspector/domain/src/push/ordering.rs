@@ -5,11 +5,11 @@ use super::store::status;
 use crate::event_log::filter_input;
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events;
-use hooks_core::db::{Connection, StoreError, unless_locked};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::DeliveryId;
 use hooks_filter::Document;
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::{Connection, StoreError, unless_locked};
 use hooks_push_api::{BlockedKey, OrderingKey};
 use hooks_verify::Locations;
 

@@ -2,11 +2,11 @@
 
 use super::error::OperatorError;
 use super::store::statements::ACTOR_RIGHTS;
-use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::store::audit::Actor;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow};
 
 /// The error for a member who tries an operator's action.
 pub const NEEDS_OPERATOR: &str = "this requires an operator or an administrator";

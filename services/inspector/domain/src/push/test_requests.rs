@@ -5,14 +5,15 @@ use super::error::OperatorError;
 use super::rights::{OperatorAction, authorize};
 use super::store::statements::{INSERT_TEST, SHOW_TEST};
 use super::transaction::lock_unless_deleted;
-use hooks_core::db::{Connection, notify_or_log, transaction};
+use hooks_core::db::notify_or_log;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::SubscriptionTest;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, transaction};
 use time::OffsetDateTime;
 
 /// Asks the push-workers to send a test, even if the subscription is paused or disabled. Returns

@@ -5,11 +5,11 @@ use super::error::OperatorError;
 use super::rights::{OperatorAction, authorize};
 use super::store::statements::DISMISS_UNREADABLE;
 use super::transaction::lock_unless_deleted;
-use hooks_core::db::{Connection, FromRow, transaction};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, transaction};
 use serde_json::json;
 
 /// How many events one transaction dismisses. The subscription's claims wait meanwhile.

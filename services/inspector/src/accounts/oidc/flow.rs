@@ -12,12 +12,12 @@ use crate::accounts::{known_browser, password, random_text, rate_limit, signup, 
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{RequestContext, set_cookie};
-use hooks_core::db::{Connection, transaction};
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::config::OidcSettings;
 use hooks_inspector_api::store::audit::{AuditEntry, record};
+use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use std::time::Duration;
 use url::Url;

@@ -3,7 +3,7 @@
 
 use crate::accounts::store;
 use crate::config::LiveConfig;
-use hooks_core::db::{Pool, StoreError};
+use hooks_postgres::{Pool, StoreError};
 use std::time::Duration;
 use tokio::sync::Mutex;
 

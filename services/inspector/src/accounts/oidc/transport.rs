@@ -1,8 +1,8 @@
 //! The HTTP client for all requests to the OIDC provider.
 
 use super::failure::{ProviderFailure, unusable};
-use hooks_core::net::https;
-use hooks_core::net::remote::is_loopback;
+use hooks_net::https;
+use hooks_net::remote::is_loopback;
 use openidconnect::HttpResponse;
 use reqwest::RequestBuilder;
 use std::time::Duration;
@@ -85,5 +85,5 @@ impl ProviderClient {
 }
 
 fn request_failed(error: reqwest::Error) -> ProviderFailure {
-    unusable(hooks_core::net::tls_error::root_cause(&error, error.url()))
+    unusable(hooks_net::tls_error::root_cause(&error, error.url()))
 }

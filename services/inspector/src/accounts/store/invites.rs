@@ -1,14 +1,14 @@
 //! Invites, which create an account or connect one to single sign-on.
 
 use hooks_core::Timestamp;
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::Invite;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The state of the invite whose code has the hash `$code_hash`.
     FIND =
         "select id, role, scopes, consumed_at is not null as consumed, connects_user,

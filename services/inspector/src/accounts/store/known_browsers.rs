@@ -1,11 +1,11 @@
 //! The browsers that have signed in to an account.
 
-use hooks_core::db::{Connection, StoreError};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, StoreError};
 use std::time::Duration;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Returns a row if the browser has recently signed in as this user.
     FIND =
         "select signed_in_at from hooks_relay.known_browsers

@@ -1,6 +1,6 @@
 //! Token buckets. Each is stored as the time at which it will be full again.
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Takes one attempt from a bucket that has room for `$burst`, and regains one every
     /// `$seconds`. Returns no row if it is empty. All instances use the database's clock.
     pub(crate) TAKE =

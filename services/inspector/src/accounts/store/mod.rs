@@ -9,7 +9,7 @@ pub mod sessions;
 pub mod tokens;
 pub mod users;
 
-use hooks_core::db::Sql;
+use hooks_postgres::Sql;
 
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {

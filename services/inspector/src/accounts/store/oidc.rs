@@ -1,10 +1,10 @@
 //! The SQL of single sign-on: pending sign-ins, the identities of users, and the policy, which says
 //! whether single sign-on is required and how long a sign-in stays valid.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::accounts::{SignInFailure, StoppingToken};
 use hooks_inspector_api::config::OidcSettings;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::time::Duration;
 use uuid::Uuid;
 
@@ -12,7 +12,7 @@ use uuid::Uuid;
 /// settings.
 pub const PROVIDER_SUBJECT: &str = "single sign-on provider";
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Stores a sign-in that waits for the provider.
     CREATE =
         "insert into hooks_relay.oidc_requests

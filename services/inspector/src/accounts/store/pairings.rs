@@ -1,13 +1,13 @@
 //! Device pairings, by which `hooksctl login` gets a token for a user's account.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::accounts::PairingState;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Creates a pending pairing.
     CREATE =
         "insert into hooks_relay.pairings

@@ -1,13 +1,13 @@
 //! Browser sessions.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::net::IpAddr;
 use std::time::Duration;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The session `$id`, unless it has expired or its user must sign in at the provider.
     FIND =
         "select user_id, secret_hash,

@@ -1,13 +1,13 @@
 //! Bearer tokens. Only the hash of a token's text is stored.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{Token, TokenOwner};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The token whose text has the hash `$secret_hash`, and why it has ended, if it has.
     FIND =
         "select id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at,

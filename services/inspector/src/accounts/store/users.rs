@@ -1,13 +1,13 @@
 //! Users.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{UpdateUserRequest, User};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// The user `$id`.
     GET =
         "select id, email, name, role, scopes, created_at, deactivated_at from hooks_relay.users

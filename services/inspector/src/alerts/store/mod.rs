@@ -3,15 +3,15 @@
 
 use super::incidents::Incident;
 use super::messages::IncidentReport;
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_inspector_api::problems::ProblemKind;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     CURRENT_INCIDENTS = include_str!("incidents.sql");
     SIGNS_OF_LIFE = include_str!("signs_of_life.sql");
 

@@ -1,8 +1,8 @@
 //! Reads the audit log. Rows are only ever added, so their ids rise with time.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::audit::AuditOutcome;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use serde_json::Value;
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use std::ops::Range;
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     LIST = include_str!("list.sql");
 
     /// The lowest and the highest id; null if the audit log is empty.

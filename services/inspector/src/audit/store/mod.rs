@@ -2,7 +2,7 @@
 
 pub mod entries;
 
-use hooks_core::db::Sql;
+use hooks_postgres::Sql;
 
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {

@@ -13,10 +13,10 @@ use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::ListAddress;
 use crate::ui::wording::capped;
 use crate::ui::wording::{Tone, date_and_age, date_and_age_or, sentence_case, status};
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_inspector_api::push::{Delivery, DeliveryDetail};
 use hooks_inspector_domain::push::bulk_retry::BulkFilter;
+use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 

@@ -4,9 +4,9 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::sources::forwarders;
 use crate::sources::store::forward_results::{self, ForwardRequest, ReportedResult};
-use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_inspector_api::sources::Listener;
+use hooks_postgres::Connection;
 
 /// How long after a replay the page keeps polling quickly for its result. The forwarder itself
 /// waits 30 seconds for the handler's response.

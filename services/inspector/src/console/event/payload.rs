@@ -13,8 +13,9 @@ use crate::ui::links::{event_path, with_query};
 use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::wording::size;
 use bytes::Bytes;
-use hooks_core::event::{Event, body_memory};
+use hooks_core::event::Event;
 use hooks_filter::BodyFormat;
+use hooks_server::body_memory;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 

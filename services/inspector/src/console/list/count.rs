@@ -4,7 +4,7 @@ use super::view::ListView;
 use crate::events::undelivered::{FailuresPart, UndeliveredEntries};
 use crate::http::error::Error;
 use crate::ui::wording::grouped;
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 use maud::{Markup, Render, html};
 
 /// A count that knows whether it is exact, or only a lower or an upper bound.

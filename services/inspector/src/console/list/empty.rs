@@ -13,7 +13,7 @@ use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::wording::{prose, sentence_case, time_ago};
 use hooks_core::api::SearchHint;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 

@@ -11,10 +11,10 @@ use bytes::Bytes;
 use futures_util::future::{ready, try_join_all};
 use futures_util::{TryStreamExt as _, stream};
 use hooks_core::Timestamp;
-use hooks_core::event::body_memory;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_server::body_memory;
 use hooks_subscribe_api::export::{LineEndings, MEDIA_TYPE, OpenLine, open_line};
 use serde_json::json;
 

@@ -11,9 +11,9 @@ use crate::ui::list_address::Tab;
 use crate::ui::period;
 use crate::ui::plot::Axis;
 use crate::ui::wording::{grouped, time_ago};
-use hooks_core::db::Connection;
 use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::quantity::noun;
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 use time::OffsetDateTime;
 

@@ -13,7 +13,7 @@ use crate::sources::api::sources::count_received;
 use crate::sources::store::rejected;
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 

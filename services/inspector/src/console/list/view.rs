@@ -11,8 +11,8 @@ use crate::push::store::undelivered::with_replays_from;
 use crate::push::subscriptions;
 use crate::sources::store::sources::{SourceHead, heads};
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use hooks_core::db::Connection;
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::Connection;
 
 /// What all parts of the workspace need to know about the request.
 #[derive(Debug)]

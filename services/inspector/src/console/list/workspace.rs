@@ -20,7 +20,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::layout::{full_page, notice};
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::wording::{grouped, prose};
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 
 /// The event that is open beside the list.

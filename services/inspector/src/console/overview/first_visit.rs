@@ -22,9 +22,9 @@ use crate::ui::plot::Axis;
 use crate::ui::task::{self, FlowEnd, TaskStep, command, flow, heading};
 use crate::ui::wording::{grouped, short_time, without_scheme};
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::Connection;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use hooks_inspector_api::sources::{Source, SourceStatus};
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 

@@ -8,7 +8,7 @@ use crate::push::api::deliveries::details;
 use crate::push::cause::{ErrorKeys, FailureGroup};
 use crate::push::failure_groups::{OTHER_RESPONSES, headline_of};
 use crate::push::store::deliveries::FailureRow;
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 
 /// Shown for an error without an example, such as after its deliveries were retried.

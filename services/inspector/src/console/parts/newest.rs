@@ -8,8 +8,8 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::ui::icons::styled_icon;
 use crate::ui::list_address::ListAddress;
-use hooks_core::db::with_short_lock_timeout;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_postgres::with_short_lock_timeout;
 use maud::{Markup, html};
 
 /// A few events, with a link to the others.

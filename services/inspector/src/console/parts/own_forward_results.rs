@@ -8,8 +8,8 @@ use crate::sources::store::forward_results::{self, OwnResult};
 use crate::sources::store::listeners::listeners;
 use crate::ui::icons::styled_icon;
 use crate::ui::wording::without_scheme;
-use hooks_core::db::Connection;
 use hooks_inspector_api::events::DeliverySummary;
+use hooks_postgres::Connection;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 

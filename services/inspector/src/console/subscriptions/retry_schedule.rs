@@ -2,7 +2,7 @@
 
 use crate::http::RequestContext;
 use crate::ui::wording::{counted, duration};
-use hooks_core::timing::duration::ExactDuration;
+use hooks_input::duration::ExactDuration;
 use hooks_push_api::RetrySchedule;
 use maud::{Markup, html};
 use serde_json::Value;

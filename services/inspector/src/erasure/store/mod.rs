@@ -2,14 +2,15 @@
 
 use crate::event_log::store::time_limit::allow_longer;
 use crate::events::store::index;
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::{Timestamp, query};
+use hooks_core::Timestamp;
 use hooks_inspector_api::erasure::{ErasureResult, EventKey, NewErasure, PlannedEvent};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_subscribe_api::event_days::day_containing;
 use std::ops::Range;
 use time::{Date, OffsetDateTime};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     CONTENTS = include_str!("contents.sql");
     RETURNING_DAY = include_str!("returning_day.sql");
 

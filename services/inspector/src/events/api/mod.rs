@@ -14,14 +14,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_core::Timestamp;
 use hooks_core::api::{Page, SearchPage};
-use hooks_core::db::{Connection, StoreError};
-use hooks_core::event::{Event, stored_body};
+use hooks_core::db::stored_body;
+use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::{
     CompletionQuery, Completions, DeliverySummary, EventDetail, EventSummary, ExcludedSubscription,
     Header, SearchQuery,
 };
 use hooks_inspector_api::push::Delivery;
+use hooks_postgres::{Connection, StoreError};
 use hooks_subscribe_api::duplicates;
 use hooks_verify::mask::MASK;
 

@@ -5,9 +5,9 @@ use crate::event_log::hint_samples::{encoding_advice, sample};
 use crate::event_log::schemes::Schemes;
 use crate::http::error::Error;
 use hooks_core::api::SearchHint;
-use hooks_core::db::Connection;
 use hooks_core::event::decode_headers;
 use hooks_filter::{EventSearch, Hint, RecentEvents};
+use hooks_postgres::Connection;
 use std::sync::Arc;
 
 /// The hints for a search that has found nothing in these sources.

@@ -8,12 +8,12 @@ use crate::events::search;
 use crate::events::store::index;
 use crate::sources;
 use crate::state::AppState;
-use hooks_core::db::{
+use hooks_core::event::decode_headers;
+use hooks_filter::EventParts;
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::{
     Connection, ConnectionOptions, DatabaseTarget, StoreError, connect, transaction,
 };
-use hooks_core::event::decode_headers;
-use hooks_core::timing::backoff::ReconnectBackoff;
-use hooks_filter::EventParts;
 use hooks_verify::Locations;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;

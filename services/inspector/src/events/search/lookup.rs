@@ -5,7 +5,7 @@ use super::postings::{BLOCK, EventSet, PIECE, block_end, term_slice};
 use super::{PARTIAL, Search, Term};
 use crate::event_log::store::events::SequenceRange;
 use crate::events::store::index::{self, IndexRow};
-use hooks_core::db::{Connection, StoreError};
+use hooks_postgres::{Connection, StoreError};
 use std::collections::BTreeMap;
 
 /// The maximum number of blocks that one statement reads, across all sources.

@@ -5,9 +5,9 @@ use crate::events::search::postings::{
     EventSet, PIECE, Postings, block_end, block_start, without_events,
 };
 use bytes::Bytes;
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::erasure::EventKey;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ const LOCK_KEY: i64 = 7_523_094_288_207_667_817;
 /// How long an erasure waits for that lock, as a value of `lock_timeout`.
 const LOCK_TIMEOUT: &str = "20s";
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Tries to take the indexer's lock, and turns off synchronous commit.
     ///
     /// The lock and the setting last only for the transaction, because a pooler gives the session

@@ -1,10 +1,10 @@
 //! Stores the responses to forms and to requests with an `Idempotency-Key`, for a day.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::time::Duration;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// Claims an idempotency key for a request. An existing claim is taken over if it wasn't
     /// renewed for a minute, because its process has crashed, or if its response is too old.
     BEGIN =

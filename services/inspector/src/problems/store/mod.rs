@@ -4,13 +4,13 @@ pub mod retention;
 pub mod unreadable;
 
 use crate::state::AppState;
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::query;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::MIN_UNMATCHED;
 use hooks_inspector_domain::push::cause::Cause;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_push_api::timeout::{ShortLivedSignature, Timeout};
 use hooks_push_api::{Lag, SignatureRenewal, SigningScheme, SubscriptionState, WindowReason};
 use serde::Deserialize;
@@ -21,7 +21,7 @@ use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     SUBSCRIPTION_FACTS = include_str!("subscriptions.sql");
     SOURCE_FACTS = include_str!("sources.sql");
     SERVICE_FACTS = include_str!("services.sql");

@@ -1,11 +1,11 @@
 //! Reads what maintenance and the services have recorded about retention.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     LAST_RUN =
         "select own_time, set_at,
              coalesce(kept_events, 0) as kept_events, coalesce(kept_bytes, 0) as kept_bytes,

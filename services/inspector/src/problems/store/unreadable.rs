@@ -1,11 +1,11 @@
 //! Reads the events that the filters of subscriptions could not read.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     UNREADABLE_FACTS = include_str!("unreadable.sql");
 
     SUBSCRIPTION_IDS = "select id from hooks_relay.subscriptions where deleted_at is null";

@@ -11,7 +11,6 @@ use crate::push::subscriptions::{CreatedSubscription, check_start, waiting};
 use crate::push::{SettingsContext, filter, settings_context, subscriptions};
 use crate::sources::store::sources::heads;
 use futures_util::future::join_all;
-use hooks_core::db::Connection;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{ExposeSecret as _, FieldError};
 use hooks_filter::Filter;
@@ -20,6 +19,7 @@ use hooks_inspector_api::push::{
     ApplyRequest, ApplyResult, ApplyStep, CreatedByStep, StepResult, Subscription,
     SubscriptionVersion,
 };
+use hooks_postgres::Connection;
 use hooks_push_api::reschedule;
 use hooks_push_api::settings::{StartPosition, SubscriptionSettings};
 use serde_json::{Map, Value};

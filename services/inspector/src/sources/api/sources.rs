@@ -9,7 +9,6 @@ use crate::sources::store::{self, samples};
 use crate::state::AppState;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
-use hooks_core::db::Connection;
 use hooks_core::sources::{RecordedRetentions, SourceEntry};
 use hooks_ingest_api::recovery::Recovery;
 use hooks_inspector_api::sources::{
@@ -17,6 +16,7 @@ use hooks_inspector_api::sources::{
     SourceStatus, TURNED_OFF,
 };
 use hooks_inspector_api::store::captured;
+use hooks_postgres::Connection;
 use hooks_verify::public_address;
 use std::collections::{BTreeSet, HashMap};
 use time::{Duration, OffsetDateTime};

@@ -8,11 +8,11 @@ use crate::http::form_state::Shown;
 use crate::sources::store::managed::{self as store, StoredSource};
 use hooks_core::Secret;
 use hooks_core::config::RecoverSettings;
-use hooks_core::db::Connection;
 use hooks_core::sources::fingerprint;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::sources::SourceSettings;
 use hooks_inspector_domain::versions::members;
+use hooks_postgres::Connection;
 use serde_json::{Map, Value};
 
 /// The members of `recover` are compared one by one, under their names with this prefix.

@@ -19,7 +19,6 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use checks::{CheckOutcome, SecretRequest, SourceDraft};
 use hooks_core::config::{SYSTEM_SOURCE, check_name};
-use hooks_core::db::{Connection, PooledConnection, transaction};
 use hooks_core::sources::{SecretBinding, SecretField, SourceRetention};
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_inspector_api::ErrorCode;
@@ -29,6 +28,7 @@ use hooks_inspector_api::sources::{
     SourceSettings, SourceStatus,
 };
 use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_postgres::{Connection, PooledConnection, transaction};
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 

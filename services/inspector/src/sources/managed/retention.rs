@@ -4,12 +4,13 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::sources::store::managed as store;
 use hooks_core::FieldError;
-use hooks_core::config::{Retention, Source, parse_duration};
-use hooks_core::db::Connection;
+use hooks_core::config::{Retention, Source};
 use hooks_core::sources::{RecordedRetentions, SourceRetention};
+use hooks_input::duration;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::quantity::{counted, grouped};
 use hooks_inspector_api::sources::SourceSettings;
+use hooks_postgres::Connection;
 
 /// The most events that are counted, because other changes of sources wait meanwhile.
 const MAX_COUNTED_EVENTS: i64 = 100_000;
@@ -22,7 +23,7 @@ pub(super) fn normalise(settings: &mut SourceSettings) -> Result<(), FieldError>
     };
 
     let retention = Retention::parse(text).map_err(|error| error.within(Retention::KEY))?;
-    if parse_duration(text).is_err() {
+    if duration::parse(text).is_err() {
         *text = retention.to_string();
     }
     Ok(())

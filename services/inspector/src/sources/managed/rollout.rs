@@ -2,7 +2,7 @@
 
 use crate::sources::store::managed as store;
 use crate::state::AppState;
-use hooks_core::db::StoreError;
+use hooks_postgres::StoreError;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 

@@ -1,12 +1,12 @@
 //! The results that forwarders (`hooksctl forward`) have reported for an event, and the requests to
 //! replay an event to a forwarder.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     FORWARD_RESULTS = include_str!("forward_results.sql");
     OWN_RESULTS = include_str!("own_results.sql");
 

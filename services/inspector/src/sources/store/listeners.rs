@@ -1,12 +1,12 @@
 //! Connected listeners and running processes.
 
-use hooks_core::db::{Connection, StoreError};
-use hooks_core::query;
 use hooks_inspector_api::overview::Process;
 use hooks_inspector_api::sources::Listener;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, StoreError};
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     LISTENERS = include_str!("listeners.sql");
 
     /// A sample that counted listeners of a source within a minute of a time.

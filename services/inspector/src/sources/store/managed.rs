@@ -2,18 +2,18 @@
 //! and notify the services.
 
 use hooks_core::config::{RecoverSettings, Retention, Source};
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_core::secrets::sealed::SealedDigest;
 use hooks_core::sources::SourceRetention;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
 use std::time::Duration;
 use time::OffsetDateTime;
 use tokio_postgres::types::Json;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     LOCK = "select hooks_relay.lock_sources()";
 
     /// The managed sources, including deleted ones; only `$only` if it is not null.

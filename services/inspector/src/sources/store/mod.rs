@@ -7,7 +7,7 @@ pub mod rejected;
 pub mod samples;
 pub mod sources;
 
-use hooks_core::db::Sql;
+use hooks_postgres::Sql;
 
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {

@@ -1,12 +1,12 @@
 //! Rejected requests. Ingest masks credentials before it stores them.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::decode_headers;
-use hooks_core::query;
 use hooks_inspector_api::sources::{RejectedRequest, Source};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_verify::{Header, SignatureCheck};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// A page of rejected requests, newest first. A condition whose parameter is null does not
     /// apply.
     LIST =

@@ -2,12 +2,12 @@
 //! *subjects* are the sources, subscriptions or services for which it is sampled. Idle subjects
 //! store no rows, so the statements that read samples fill in their values.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::ops::RangeInclusive;
 use time::{Duration, OffsetDateTime};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     TAKE = include_str!("samples_take.sql");
     READ = include_str!("samples_read.sql");
     STEPS = include_str!("samples_steps.sql");

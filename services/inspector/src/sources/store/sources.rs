@@ -1,16 +1,16 @@
 //! The heads of sources, their handshakes, and the locations of their credentials.
 
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_inspector_api::sources::{Handshake, UnsentEvents};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_verify::Locations;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     HEADS = include_str!("sources_heads.sql");
     UNSENT_EVENTS = include_str!("unsent_events.sql");
 

@@ -1,7 +1,7 @@
 //! Names the statements in `pg_stat_statements`. It reads the source code, because a test cannot
 //! import other programs.
 
-use hooks_core::db::number_parameters;
+use hooks_postgres::number_parameters;
 use regex::Regex;
 use std::fs::{read_dir, read_to_string};
 use std::path::Path;

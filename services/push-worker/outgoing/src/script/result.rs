@@ -6,8 +6,8 @@ use super::webhook::{CONTENT_ENCODING, CONTENT_TYPE, ScriptView, parameter_name,
 use super::{MAX_BODY_BYTES, ScriptError};
 use crate::forwarded::forwarded_headers;
 use crate::sub_path::{SubPath, pairs};
-use hooks_core::net::untrusted_url;
 use hooks_http1::{Request, request_target};
+use hooks_net::untrusted_url;
 use std::collections::BTreeMap;
 use url::Url;
 

@@ -27,12 +27,12 @@ use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate, group_by_po
 use crate::metrics::Metrics;
 use crate::store::{self, EventPage, FilteredSubscription, MovedCursor, PageLimit};
 use crate::work::list::WorkList;
-use hooks_core::db::{self, Connection, ListenState, Pool, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::tasks::EssentialTasks;
-use hooks_core::timing::backoff::ReconnectBackoff;
 use hooks_filter::Filter;
+use hooks_net::backoff::ReconnectBackoff;
+use hooks_postgres::{Connection, ListenState, Pool, StoreError};
 use hooks_push_api::{KeyRule, OrderingKey};
+use hooks_telemetry::tasks::EssentialTasks;
 use pages::PageCache;
 use progress::{FilterProgress, FilterRules};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -512,7 +512,7 @@ impl FilterTask {
             None => {
                 let read = store::next_events(connection, source, after, work.newest, PAGE);
                 let page = if self.isolation.needs_short_lock_timeout() {
-                    db::with_short_lock_timeout(connection, read).await?
+                    hooks_postgres::with_short_lock_timeout(connection, read).await?
                 } else {
                     read.await?
                 };

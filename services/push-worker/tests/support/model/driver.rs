@@ -6,8 +6,9 @@ use super::story::{
     Action, Activity, Minutes, RETRY_AFTER, Recovery, Response, SCHEDULE, Step, Story,
 };
 use crate::support::rig::{self, Rig, SOURCE};
-use hooks_core::db::{Connection, PROTOCOL_VERSION};
+use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::event::delivery::DeliveryState;
+use hooks_postgres::Connection;
 use hooks_push_api::reschedule::{self, Outage};
 use hooks_push_api::{DueReason, KeyRule, OrderingKey, Outcome};
 use hooks_push_worker::claim::plan::Revisit;

@@ -2,33 +2,11 @@
 
 use super::fields::Fields;
 use crate::verdict::Reason;
+use hooks_input::media_type::is_active_content;
 use serde_json::Value;
 use std::ops::RangeInclusive;
 
-/// Substrings of the content types that a browser runs as code or applies as a style sheet. The
-/// first four cover every JavaScript type of the MIME Sniffing Standard. `multipart/` is listed
-/// because each part of such a response can have any type.
-const ACTIVE_CONTENT: [&str; 7] = [
-    "javascript",
-    "ecmascript",
-    "jscript",
-    "livescript",
-    "application/wasm",
-    "text/css",
-    "multipart/",
-];
-
 const NO_CONTENT: u16 = 204;
-
-/// Whether a page could load a response of this content type as code or as a style sheet.
-///
-/// Searches the whole value, because browsers use the last of several types.
-pub fn is_active_content(content_type: &str) -> bool {
-    let content_type = content_type.to_ascii_lowercase();
-    ACTIVE_CONTENT
-        .iter()
-        .any(|part| content_type.contains(part))
-}
 
 /// Warns of a configured response header that the server overrides to protect browsers.
 pub(crate) fn warn_if_overridden(fields: &Fields<'_>, name: &str, value: &str) {

@@ -1,11 +1,11 @@
 //! Finds the days on which sources have events.
 
-use hooks_core::db::{Connection, StoreError};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, StoreError};
 use time::Date;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     DAYS =
         "select distinct day from hooks_relay.event_days
          where source = any($sources) and day >= $from and day <= $to

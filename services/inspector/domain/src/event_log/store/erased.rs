@@ -1,13 +1,13 @@
 //! Reads what remains of erased events.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::Event;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_subscribe_api::event_days::day_containing;
 use std::collections::HashSet;
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     /// One event, if it was erased.
     SHOW =
         "select source, sequence, received_at, event_id, provider_id, event_type,

@@ -2,20 +2,20 @@
 //! statement usually reads only one day.
 
 use bytes::Bytes;
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::Delivery;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::cmp::{Ordering, Reverse};
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     RANGES = include_str!("ranges.sql");
     LIST = include_str!("list.sql");
     SEARCH = include_str!("search.sql");

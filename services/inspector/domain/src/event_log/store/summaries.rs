@@ -1,11 +1,11 @@
 //! Reads what is needed to describe events in a list.
 
 use bytes::Bytes;
-use hooks_core::db::{Connection, FromRow, StoreError};
-use hooks_core::query;
 use hooks_core::timing::day::Day;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     READ = include_str!("summaries.sql");
 }
 

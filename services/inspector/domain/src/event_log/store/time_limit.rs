@@ -1,6 +1,6 @@
 //! More time for statements that rewrite many events or deliveries.
 
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 use std::time::Duration;
 
 /// How much longer than usual the client waits for such a statement.

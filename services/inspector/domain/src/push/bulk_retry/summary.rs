@@ -1,9 +1,9 @@
 //! What a retry has done.
 
 use hooks_core::Timestamp;
-use hooks_core::db::FromRow;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents};
+use hooks_postgres::FromRow;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 

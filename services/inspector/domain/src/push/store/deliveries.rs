@@ -2,15 +2,15 @@
 //! deliveries there are.
 
 use crate::push::cause::{Cause, FailureGroup};
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_core::query;
 use hooks_inspector_api::push::{Attempt, Delivery, MAX_COUNTED, StateFilter, Subscription};
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     BY_IDS = include_str!("deliveries.sql");
     FAILURES = include_str!("failures.sql");
     COUNT_PENDING = include_str!("count_pending.sql");

@@ -6,7 +6,7 @@ pub mod status;
 pub mod totals;
 pub mod undelivered;
 
-use hooks_core::db::Sql;
+use hooks_postgres::Sql;
 
 /// The statements of this folder. Tests prepare each one and check its plan.
 pub fn statements() -> Vec<Sql> {

@@ -1,6 +1,6 @@
 //! SQL of operators' actions. A test prepares every statement on the migrated schema.
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     pub(crate) INSERT_SUBSCRIPTION = include_str!("insert_subscription.sql");
     pub(crate) WRITE_SETTINGS = include_str!("write_settings.sql");
     pub(crate) READ_SETTINGS = include_str!("read_settings.sql");

@@ -1,16 +1,16 @@
 //! The status of subscriptions.
 
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_core::query;
 use hooks_inspector_api::push::Subscription;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use hooks_push_api::BlockedKey;
 use hooks_push_api::settings::{StoredSettings, SubscriptionSettings};
 use std::collections::HashMap;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     PAGE = include_str!("status_page.sql");
 
     OPEN_REQUESTS =

@@ -1,12 +1,12 @@
 //! Reads the totals of attempts, which workers add up per period for plots (ADR 41).
 
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_core::query;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use std::ops::Range;
 use time::{Duration, OffsetDateTime};
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     READ = include_str!("totals.sql");
 }
 

@@ -2,13 +2,13 @@
 //! a partial index, so the number of delivered events does not matter.
 
 use crate::event_log::store::events::ListPosition;
-use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_core::query;
 use hooks_inspector_api::push::MAX_COUNTED;
+use hooks_postgres::query;
+use hooks_postgres::{Connection, FromRow, StoreError};
 use time::OffsetDateTime;
 
-hooks_core::statements! {
+hooks_postgres::statements! {
     FAILED = include_str!("listed_failed.sql");
     DUE = include_str!("listed_due.sql");
     OPEN = include_str!("listed_open.sql");

@@ -17,7 +17,7 @@ use crate::http::error::Error;
 use crate::http::paging;
 use crate::push::store::deliveries::by_ids;
 use crate::ui::list_address::Param;
-use hooks_core::db::Connection;
+use hooks_postgres::Connection;
 
 /// Reads the requested page of the Failures tab.
 pub(in crate::console::list) async fn read_failures(

@@ -6,7 +6,7 @@ use crate::console::subscriptions::{destination, retry_schedule};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
 use crate::push::ordering::preset_key;
-use hooks_core::timing::duration::{self, ExactDuration};
+use hooks_input::duration::{self, ExactDuration};
 use hooks_inspector_api::push::{Subscription, complete_url};
 use hooks_push_api::SigningScheme;
 use hooks_push_api::encrypted::EncryptedSetting;

@@ -1,0 +1,15 @@
+//! Reads what people and their programs write: files of settings, JSON bodies, secrets, durations
+//! and sizes. An error names its place, and never quotes a value that may be secret.
+
+pub mod body;
+pub mod duration;
+mod error;
+pub mod key_format;
+pub mod media_type;
+pub mod secret_file;
+pub mod size;
+pub mod url;
+pub mod variables;
+pub mod yaml;
+
+pub use error::{FieldError, expected, type_name};
