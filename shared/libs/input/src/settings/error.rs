@@ -1,0 +1,77 @@
+//! Words serde's errors. Its own messages quote the wrong value, which may be a secret.
+
+use crate::FieldError;
+use serde::de::{self, Expected, Unexpected};
+use std::fmt::Display;
+
+/// How similar a name must be to be suggested, from 0 to 1. One typing error in three letters is.
+const MIN_SIMILARITY: f64 = 0.6;
+/// Longer names get no suggestion, because a comparison takes time for each pair of letters.
+const MAX_NAME_BYTES: usize = 100;
+
+impl de::Error for FieldError {
+    fn custom<T: Display>(message: T) -> Self {
+        Self::new("", message)
+    }
+
+    fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        let found = match found {
+            Unexpected::Unit => "null",
+            Unexpected::Bool(_) => "a boolean",
+            Unexpected::Unsigned(_) | Unexpected::Signed(_) | Unexpected::Float(_) => "a number",
+            Unexpected::Seq => "a list",
+            Unexpected::Map => "a mapping",
+            _ => "a string",
+        };
+        format!("must be {expected}, not {found}").into()
+    }
+
+    fn invalid_value(_: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        format!("must be {expected}").into()
+    }
+
+    fn unknown_variant(written: &str, valid: &'static [&'static str]) -> Self {
+        let suggestion = suggestion(written, valid);
+        format!("is not one of {}{suggestion}", valid.join(", ")).into()
+    }
+
+    /// The reader adds the key to the path.
+    fn unknown_field(key: &str, valid: &'static [&'static str]) -> Self {
+        let suggestion = suggestion(key, valid);
+        let mut names = valid.to_vec();
+        names.sort_unstable();
+
+        let names = names.join(", ");
+        format!("unknown key{suggestion}; valid keys here: {names}").into()
+    }
+
+    fn missing_field(key: &'static str) -> Self {
+        Self::new(key, "is missing")
+    }
+}
+
+/// Asks about the valid name that is nearest to `written`. Empty if none is near.
+fn suggestion(written: &str, valid: &[&str]) -> String {
+    if written.len() > MAX_NAME_BYTES {
+        return String::new();
+    }
+
+    let nearest = valid
+        .iter()
+        .map(|name| (strsim::normalized_damerau_levenshtein(written, name), name))
+        .max_by(|a, b| a.0.total_cmp(&b.0));
+    match nearest {
+        Some((similarity, name)) if similarity >= MIN_SIMILARITY => {
+            format!(" (did you mean `{name}`?)")
+        }
+        _ => String::new(),
+    }
+}
+
+/// Puts a key, an index such as `[0]`, or a whole path before the path of an error.
+pub(super) fn below(parent: &str, error: FieldError) -> FieldError {
+    if parent.is_empty() || error.field.starts_with('[') {
+        return FieldError::new(format!("{parent}{}", error.field), error.message);
+    }
+    error.within(parent)
+}
