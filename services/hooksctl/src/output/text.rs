@@ -1,5 +1,7 @@
 //! Makes untrusted text safe for a terminal.
 
+use hooks_input::json::tokens;
+
 pub use hooks_inspector_api::shell::printable;
 
 /// The beginning of a body on one line. The terminal's width limits it further.
@@ -16,22 +18,20 @@ pub fn excerpt(body: &[u8]) -> String {
 
 /// The [`excerpt`] without the spaces between JSON's tokens, so that more of it fits.
 pub fn compact_excerpt(body: &[u8]) -> String {
-    let mut text = excerpt(body);
+    let text = excerpt(body);
     if !text.starts_with(['{', '[']) {
         return text;
     }
 
     // The excerpt may end anywhere, so it cannot be parsed.
-    let mut is_in_string = false;
-    let mut is_escaped = false;
-    text.retain(|character| {
-        if character == '"' && !is_escaped {
-            is_in_string = !is_in_string;
-        }
-        is_escaped = character == '\\' && !is_escaped;
-        is_in_string || character != ' '
-    });
-    text
+    let mut compact = String::new();
+    let mut copied_until = 0;
+    for token in tokens(text.as_bytes()) {
+        compact += &text[copied_until..token.start].replace(' ', "");
+        compact += &text[token.range()];
+        copied_until = token.end;
+    }
+    compact + &text[copied_until..].replace(' ', "")
 }
 
 #[cfg(test)]

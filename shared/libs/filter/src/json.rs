@@ -4,6 +4,7 @@
 use crate::number::Number;
 use crate::scalar::Scalar;
 use bytes::Bytes;
+use hooks_input::json::{TokenKind, tokens};
 use serde::de::{Deserializer as _, Visitor};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -57,12 +58,11 @@ impl Json {
         let mut innermost = 0;
         let mut open_containers = 0;
         let mut depth = 0;
-        let mut at = 0;
 
-        while let Some(byte) = text.get(at) {
-            let start = at as u32;
-            match byte {
-                b'{' | b'[' => {
+        for token in tokens(&text) {
+            let start = token.start as u32;
+            match token.kind {
+                TokenKind::Open => {
                     entries.push(JsonEntry {
                         start,
                         end: innermost,
@@ -70,21 +70,16 @@ impl Json {
                     innermost = entries.len() as u32 - 1;
                     open_containers += 1;
                     depth = depth.max(open_containers);
-                    at += 1;
                 }
-                b'}' | b']' => {
+                TokenKind::Close => {
                     let end = entries.len() as u32;
                     innermost = std::mem::replace(&mut entries[innermost as usize].end, end);
                     open_containers -= 1;
-                    at += 1;
                 }
-                b',' | b':' | b' ' | b'\t' | b'\r' | b'\n' => at += 1,
-                _ => {
-                    at = scalar_end(&text, at);
-                    entries.push(JsonEntry {
-                        start,
-                        end: at as u32,
-                    });
+                TokenKind::Comma => {}
+                TokenKind::String | TokenKind::UnclosedString | TokenKind::Literal => {
+                    let end = token.end as u32;
+                    entries.push(JsonEntry { start, end });
                 }
             }
         }
@@ -106,29 +101,6 @@ impl Json {
     pub fn root(&self) -> Node<'_> {
         Node { json: self, at: 0 }
     }
-}
-
-/// The offset just after the scalar that starts at `start`. The text must be valid JSON.
-fn scalar_end(text: &[u8], start: usize) -> usize {
-    let mut at = start + 1;
-    if text[start] == b'"' {
-        while let Some(offset) = memchr::memchr2(b'"', b'\\', &text[at..]) {
-            at += offset + 1;
-            if text[at - 1] == b'"' {
-                break;
-            }
-            at += 1;
-        }
-        return at;
-    }
-
-    while text
-        .get(at)
-        .is_some_and(|byte| !matches!(byte, b',' | b'}' | b']' | b' ' | b'\t' | b'\r' | b'\n'))
-    {
-        at += 1;
-    }
-    at
 }
 
 /// A value in the text.

@@ -4,6 +4,7 @@
 use super::boundary::end_of_local_part;
 use bytes::Bytes;
 use hooks_filter::BodyFormat;
+use hooks_input::json::decode_escape;
 use hooks_verify::Header;
 use html5gum::{Token, Tokenizer};
 use percent_encoding::percent_decode_str;
@@ -153,11 +154,12 @@ fn entity(text: &str) -> Option<(String, usize)> {
 fn decode_json_escapes(text: &str) -> Option<String> {
     let mut decoded = String::new();
     let mut rest = text;
-    while let Some((before, after)) = rest.split_once('\\') {
-        let (character, length) = json_escape(after).unwrap_or(('\\', 0));
+    while let Some(at) = rest.find('\\') {
+        let (before, escape) = rest.split_at(at);
+        let (character, length) = decode_escape(escape.as_bytes()).unwrap_or(('\\', 1));
         decoded.push_str(before);
         decoded.push(character);
-        rest = after.get(length..)?;
+        rest = &escape[length..];
     }
 
     // Every escape is longer than its character.
@@ -165,42 +167,4 @@ fn decode_json_escapes(text: &str) -> Option<String> {
         return None;
     }
     Some(decoded + rest)
-}
-
-/// Decodes the escape at the start of `after`, the text that follows a backslash. Returns the
-/// character and the escape's length in bytes, without the backslash.
-fn json_escape(after: &str) -> Option<(char, usize)> {
-    let character = match after.chars().next()? {
-        plain @ ('"' | '\\' | '/') => plain,
-        'b' => '\u{8}',
-        'f' => '\u{c}',
-        'n' => '\n',
-        'r' => '\r',
-        't' => '\t',
-        'u' => return unicode_escape(after),
-        _ => return None,
-    };
-    Some((character, 1))
-}
-
-/// Reads `u00e9`, or a surrogate pair such as `ud83d\ude00`.
-fn unicode_escape(after: &str) -> Option<(char, usize)> {
-    const SINGLE_BYTES: usize = "u00e9".len();
-    const PAIR_BYTES: usize = r"ud83d\ude00".len();
-
-    let unit = |text: &str| u16::from_str_radix(text.get(..4)?, 16).ok();
-    let first = unit(after.get(1..)?)?;
-    let second = after
-        .get(SINGLE_BYTES..)
-        .and_then(|rest| unit(rest.strip_prefix("\\u")?));
-
-    let character = char::decode_utf16(std::iter::once(first).chain(second))
-        .next()?
-        .ok()?;
-    let length = if character.len_utf16() == 1 {
-        SINGLE_BYTES
-    } else {
-        PAIR_BYTES
-    };
-    Some((character, length))
 }

@@ -5,6 +5,7 @@ use super::dumps::{begins_dump, is_dump_name};
 use super::pattern::is_filler;
 use super::text::is_file_location;
 use super::{frames, invocation};
+use hooks_input::json::{TokenKind, tokens};
 
 /// The members in which frameworks say what went wrong, and where.
 const MESSAGE_NAMES: [&str; 11] = [
@@ -140,40 +141,31 @@ fn dotted_path(json: &str) -> Option<String> {
 
 /// Skips the object or array that a text begins with, if it begins with one.
 fn after_container(json: &str) -> &str {
-    let mut rest = json.trim_start();
+    let rest = json.trim_start();
     if !rest.starts_with(['{', '[']) {
         return rest;
     }
 
     let mut depth = 0;
-    while let Some(at) = rest.find(['{', '[', '}', ']', '"']) {
-        let mut after = &rest[at + 1..];
-        match rest.as_bytes()[at] {
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            _ => (_, after) = next_string(rest).unwrap_or_default(),
+    for token in tokens(rest.as_bytes()) {
+        match token.kind {
+            TokenKind::Open => depth += 1,
+            TokenKind::Close => depth -= 1,
+            _ => {}
         }
-
         if depth == 0 {
-            return after;
+            return &rest[token.end..];
         }
-        rest = after;
     }
     ""
 }
 
 /// The content of the next string, whose closing quote may be missing, and the text after it.
 fn next_string(json: &str) -> Option<(&str, &str)> {
-    let (_, content) = json.split_once('"')?;
-
-    let mut is_escaped = false;
-    for (at, byte) in content.bytes().enumerate() {
-        if byte == b'"' && !is_escaped {
-            return Some((&content[..at], &content[at + 1..]));
-        }
-        is_escaped = byte == b'\\' && !is_escaped;
-    }
-    Some((content, ""))
+    tokens(json.as_bytes()).find_map(|token| {
+        let contents = token.string_contents()?;
+        Some((&json[contents], &json[token.end..]))
+    })
 }
 
 /// Decodes a JSON string and returns its first line. Appends the second line if the first only says

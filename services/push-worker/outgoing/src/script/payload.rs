@@ -3,6 +3,7 @@
 use super::{ErrorKind, MAX_BODY_BYTES, ScriptError};
 use bytes::Bytes;
 use hooks_filter::{BodyFormat, UnreadableBody};
+use hooks_input::json::{Token, tokens};
 use hooks_verify::Header;
 use std::ops::Range;
 
@@ -71,24 +72,10 @@ impl Payload {
 
     /// The byte ranges of the numbers in the JSON.
     fn numbers(&self) -> impl Iterator<Item = Range<usize>> {
-        let mut bytes = self.text.bytes().enumerate();
-        std::iter::from_fn(move || {
-            let mut is_in_string = false;
-            loop {
-                match bytes.next()? {
-                    // Skip the escaped character.
-                    (_, b'\\') => _ = bytes.next(),
-                    (_, b'"') => is_in_string = !is_in_string,
-                    (start, b'-' | b'0'..=b'9') if !is_in_string => {
-                        let next = bytes.find(|(_, byte)| {
-                            !matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-')
-                        });
-                        return Some(start..next.map_or(self.text.len(), |(end, _)| end));
-                    }
-                    _ => {}
-                }
-            }
-        })
+        let text = self.text.as_bytes();
+        tokens(text)
+            .filter(|token| matches!(text[token.start], b'-' | b'0'..=b'9'))
+            .map(Token::range)
     }
 }
 

@@ -3,6 +3,7 @@
 
 use super::MASK;
 use crate::request::form;
+use hooks_input::json::{Token, TokenKind, tokens};
 use memchr::memmem;
 
 /// Masks values in a query or a form body. `should_mask` gets each decoded name, and says whether
@@ -58,113 +59,43 @@ pub(super) fn multipart(
 
 /// Masks all values under the names that `should_mask` selects, at any depth of a JSON text.
 pub(super) fn json(text: &[u8], should_mask: impl Fn(&str) -> bool) -> Vec<u8> {
-    let mut masker = JsonMasker {
-        rest: text,
-        out: Vec::with_capacity(text.len()),
-        depth: 0,
-        hides_next_value: false,
-        hidden_depth: None,
-    };
+    let mut masked = Vec::with_capacity(text.len());
+    let mut copied_until = 0;
+    let mut follows_hidden_name = false;
+    // The number of open lists and objects in which everything is masked.
+    let mut hidden_depth = 0_usize;
 
-    while masker.step(&should_mask) {}
-    masker.out
-}
+    for token in tokens(text) {
+        let is_hidden = follows_hidden_name || hidden_depth > 0;
+        follows_hidden_name = false;
 
-/// Copies a JSON text token by token, and replaces the hidden values.
-struct JsonMasker<'t> {
-    rest: &'t [u8],
-    out: Vec<u8>,
-    depth: usize,
-    /// Whether the next value belongs to a hidden name.
-    hides_next_value: bool,
-    /// The depth of the list or object in which everything is masked.
-    hidden_depth: Option<usize>,
-}
-
-impl JsonMasker<'_> {
-    /// Processes one token. Returns false at the end.
-    fn step(&mut self, should_mask: &impl Fn(&str) -> bool) -> bool {
-        let Some(first) = self.rest.first() else {
-            return false;
-        };
-
-        match first {
-            b'"' => self.string(should_mask),
-            b'{' | b'[' => {
-                if std::mem::take(&mut self.hides_next_value) && self.hidden_depth.is_none() {
-                    self.hidden_depth = Some(self.depth);
+        match token.kind {
+            TokenKind::Open if is_hidden => hidden_depth += 1,
+            TokenKind::Close => hidden_depth = hidden_depth.saturating_sub(1),
+            TokenKind::String if is_name(text, token) => {
+                let name = serde_json::from_slice::<String>(&text[token.range()]);
+                follows_hidden_name = name.is_ok_and(|name| should_mask(&name));
+            }
+            TokenKind::String | TokenKind::UnclosedString | TokenKind::Literal if is_hidden => {
+                masked.extend_from_slice(&text[copied_until..token.start]);
+                masked.push(b'"');
+                masked.extend_from_slice(MASK.as_bytes());
+                if token.kind != TokenKind::UnclosedString {
+                    masked.push(b'"');
                 }
-                self.depth += 1;
-                self.copy(1);
+                copied_until = token.end;
             }
-            b'}' | b']' => {
-                self.depth = self.depth.saturating_sub(1);
-                self.hidden_depth = self.hidden_depth.filter(|depth| *depth < self.depth);
-                self.hides_next_value = false;
-                self.copy(1);
-            }
-            b',' => {
-                self.hides_next_value = false;
-                self.copy(1);
-            }
-            b if is_bare(*b) => {
-                let length = self.rest.iter().take_while(|b| is_bare(**b)).count();
-                self.value(length, b"\"***\"");
-            }
-            _ => self.copy(1),
-        }
-        true
-    }
-
-    /// Processes a string, which is a member's name if a colon follows it.
-    fn string(&mut self, should_mask: &impl Fn(&str) -> bool) {
-        let Some(length) = string_length(self.rest) else {
-            // The text was cut off inside the string, so the mask gets no closing quote either.
-            return self.value(self.rest.len(), b"\"***");
-        };
-
-        let after = self.rest[length..].trim_ascii_start();
-        if after.first() != Some(&b':') {
-            return self.value(length, b"\"***\"");
-        }
-
-        let name: Option<String> = serde_json::from_slice(&self.rest[..length]).ok();
-        self.hides_next_value = name.is_some_and(|name| should_mask(&name));
-        self.copy(length);
-    }
-
-    /// Copies a value of `length` bytes, or writes `mask` if it is hidden.
-    fn value(&mut self, length: usize, mask: &[u8]) {
-        if std::mem::take(&mut self.hides_next_value) || self.hidden_depth.is_some() {
-            self.out.extend_from_slice(mask);
-            self.rest = &self.rest[length..];
-        } else {
-            self.copy(length);
+            _ => {}
         }
     }
 
-    fn copy(&mut self, length: usize) {
-        let (token, rest) = self.rest.split_at(length);
-        self.out.extend_from_slice(token);
-        self.rest = rest;
-    }
+    masked.extend_from_slice(&text[copied_until..]);
+    masked
 }
 
-/// Whether the byte can be part of a number, `true`, `false` or `null`.
-fn is_bare(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.')
-}
-
-/// The length of the string at the start of `text`, with its quotes. `None` if it is not closed.
-fn string_length(text: &[u8]) -> Option<usize> {
-    let mut at = 1;
-    loop {
-        match text.get(at)? {
-            b'"' => return Some(at + 1),
-            b'\\' => at += 2,
-            _ => at += 1,
-        }
-    }
+/// Whether a string is the name of a member, because a colon follows it.
+fn is_name(text: &[u8], string: Token) -> bool {
+    text[string.end..].trim_ascii_start().starts_with(b":")
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Undoes percent, form, JSON and HTML encoding, so that a secret can be found however it was
 //! escaped. Remembers where each byte came from, so that the secret can be masked in the original.
 
+use hooks_input::json::{MAX_ESCAPE_BYTES, decode_escape};
+
 /// The maximum number of nested encodings that are undone, such as JSON in a URL in JSON.
 const MAX_LAYERS: usize = 3;
 
@@ -107,8 +109,8 @@ fn plus_to_space(byte: u8) -> u8 {
 
 fn percent(text: &[u8]) -> EscapeSequence {
     match text {
-        [b'%', high, low, ..] => match hex(&[*high, *low]) {
-            Some(byte) => EscapeSequence::Byte(byte as u8, "%xx".len()),
+        [b'%', high, low, ..] => match hex_byte(*high, *low) {
+            Some(byte) => EscapeSequence::Byte(byte, "%xx".len()),
             None => EscapeSequence::Plain,
         },
         [b'%', ..] => EscapeSequence::TruncatedEscape,
@@ -133,39 +135,21 @@ fn html(text: &[u8]) -> EscapeSequence {
 }
 
 fn json(text: &[u8]) -> EscapeSequence {
+    if let Some((character, length)) = decode_escape(text) {
+        return EscapeSequence::Character(character, length);
+    }
+
     match text {
-        [b'\\', byte @ (b'"' | b'\\' | b'/'), ..] => EscapeSequence::Byte(*byte, 2),
-        [b'\\', b'b', ..] => EscapeSequence::Byte(0x08, 2),
-        [b'\\', b'f', ..] => EscapeSequence::Byte(0x0c, 2),
-        [b'\\', b'n', ..] => EscapeSequence::Byte(b'\n', 2),
-        [b'\\', b'r', ..] => EscapeSequence::Byte(b'\r', 2),
-        [b'\\', b't', ..] => EscapeSequence::Byte(b'\t', 2),
-        [b'\\', b'u', ..] => unicode(text),
         [b'\\'] => EscapeSequence::TruncatedEscape,
-        _ => EscapeSequence::Plain,
-    }
-}
-
-/// Reads `\u00e9`, or two such escapes for a character beyond the first 65,536.
-fn unicode(text: &[u8]) -> EscapeSequence {
-    const ESCAPE_BYTES: usize = 6;
-    let units = text
-        .chunks_exact(ESCAPE_BYTES)
-        .map_while(|escape| hex(escape.strip_prefix(b"\\u")?));
-
-    match char::decode_utf16(units).next() {
-        Some(Ok(character)) => {
-            EscapeSequence::Character(character, ESCAPE_BYTES * character.len_utf16())
-        }
         // The text may end inside the escape, or inside the second one of a surrogate pair.
-        _ if text.len() < 2 * ESCAPE_BYTES => EscapeSequence::TruncatedEscape,
+        [b'\\', b'u', ..] if text.len() < MAX_ESCAPE_BYTES => EscapeSequence::TruncatedEscape,
         _ => EscapeSequence::Plain,
     }
 }
 
-/// The value of at most four hexadecimal digits.
-fn hex(digits: &[u8]) -> Option<u16> {
-    digits.iter().try_fold(0, |value, digit| {
-        Some((value << 4) | char::from(*digit).to_digit(16)? as u16)
-    })
+/// The value of two hexadecimal digits.
+fn hex_byte(high: u8, low: u8) -> Option<u8> {
+    let high = char::from(high).to_digit(16)?;
+    let low = char::from(low).to_digit(16)?;
+    Some((high * 16 + low) as u8)
 }

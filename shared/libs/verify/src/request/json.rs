@@ -3,6 +3,7 @@
 //! tolerates a byte order mark and lone surrogates.
 
 use super::{MAX_DECODED_BYTES, TooLong};
+use hooks_input::json::{TokenKind, UNICODE_ESCAPE_BYTES, decode_escape, tokens};
 use serde::Deserializer as _;
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
@@ -149,50 +150,21 @@ impl<'t> Json<'t> {
 /// they cut a text in the middle of a character, and JavaScript and Python accept it.
 struct Characters<'t>(std::str::Chars<'t>);
 
-impl Characters<'_> {
-    /// Reads a plain character or a short escape such as `\n`.
-    fn next_simple(&mut self) -> Option<char> {
-        let character = self.0.next()?;
-        if character != '\\' {
-            return Some(character);
-        }
-
-        Some(match self.0.next()? {
-            'b' => '\u{8}',
-            'f' => '\u{c}',
-            'n' => '\n',
-            'r' => '\r',
-            't' => '\t',
-            other => other,
-        })
-    }
-}
-
 impl Iterator for Characters<'_> {
     type Item = char;
 
     fn next(&mut self) -> Option<char> {
         let rest = self.0.as_str();
-        let Some(first) = unit(rest) else {
-            return self.next_simple();
-        };
+        if !rest.starts_with('\\') {
+            return self.0.next();
+        }
 
-        // The next escape is consumed only if the two are a surrogate pair.
-        let units = [first].into_iter().chain(unit(&rest[UNIT_BYTES..]));
-        let decoded = char::decode_utf16(units)
-            .next()?
-            .unwrap_or(char::REPLACEMENT_CHARACTER);
-        self.0 = rest[UNIT_BYTES * decoded.len_utf16()..].chars();
-        Some(decoded)
+        // The string is valid, so only a lone surrogate cannot be decoded.
+        let lone_surrogate = (char::REPLACEMENT_CHARACTER, UNICODE_ESCAPE_BYTES);
+        let (character, length) = decode_escape(rest.as_bytes()).unwrap_or(lone_surrogate);
+        self.0 = rest[length..].chars();
+        Some(character)
     }
-}
-
-/// The length of `\uXXXX`.
-const UNIT_BYTES: usize = 6;
-
-/// The UTF-16 code unit, if the text begins with a `\uXXXX` escape.
-fn unit(text: &str) -> Option<u16> {
-    u16::from_str_radix(text.strip_prefix(r"\u")?.get(..4)?, 16).ok()
 }
 
 /// Calls a function for each member of an object, or each item of a list.
@@ -224,23 +196,14 @@ impl<'t, F: FnMut(Option<Json<'t>>, Json<'t>)> Visitor<'t> for ChildVisitor<F> {
 fn depth(text: &[u8]) -> usize {
     let mut depth = 0_usize;
     let mut max_depth = 0;
-    let mut is_in_string = false;
-    let mut is_escaped = false;
 
-    for byte in text {
-        if is_escaped {
-            is_escaped = false;
-            continue;
-        }
-
-        match byte {
-            b'\\' => is_escaped = true,
-            b'"' => is_in_string = !is_in_string,
-            b'[' | b'{' if !is_in_string => {
+    for token in tokens(text) {
+        match token.kind {
+            TokenKind::Open => {
                 depth += 1;
                 max_depth = max_depth.max(depth);
             }
-            b']' | b'}' if !is_in_string => depth = depth.saturating_sub(1),
+            TokenKind::Close => depth = depth.saturating_sub(1),
             _ => {}
         }
     }
