@@ -1,7 +1,7 @@
-//! Fuzzes signature verification, filters and the reading of handlers' errors on stable Rust. The
-//! input is changed recorded requests and tokens, random verifier settings and templates, form and
-//! JSON bodies, random filters, and error pages.
-//! Nothing must panic, and the results of verification must agree with independent parsers.
+//! Fuzzes signature verification, filters, the scanner for broken JSON and the reading of handlers'
+//! errors on stable Rust. The input is changed recorded requests and tokens, random verifier
+//! settings and templates, form and JSON bodies, escapes, random filters, and error pages.
+//! Nothing must panic, and the results must agree with independent parsers.
 //!
 //! Run it with `cargo run --release -p hooks-fuzz -- --seconds 300`, or with `--cases N` instead
 //! of a time. A finding prints its seed and case. Run that case again with `--seed S --case N`.
@@ -10,6 +10,7 @@ mod app_store;
 mod bodies;
 mod filters;
 mod handler_errors;
+mod json;
 mod random;
 mod schemes;
 mod vectors;
@@ -31,7 +32,7 @@ impl Corpus {
 
     fn run(&self, seed: u64, case: u64) {
         let mut random = Random::new(seed, case);
-        match case % 6 {
+        match case % 7 {
             // A chain of certificates takes milliseconds to verify, so it gets fewer cases.
             0 if random.one_in(5) => app_store::run(&self.vectors, &mut random),
             0 => vectors::run(&self.vectors, &mut random),
@@ -39,6 +40,7 @@ impl Corpus {
             2 => schemes::round_trip(&mut random),
             3 => filters::run(&mut random),
             4 => handler_errors::run(&mut random),
+            5 => json::run(&mut random),
             _ => bodies::run(&mut random),
         }
     }
