@@ -358,17 +358,9 @@ async fn build(
     }
 
     let outgoing = OutgoingEvent {
-        source: &event.source,
-        sequence: event.sequence,
-        id: &event.event_id,
-        provider_id: event.provider_or_event_id(),
-        event_type: event.event_type.as_deref(),
-        method: &event.method,
-        target: &event.target,
-        headers: &event.headers,
         body: &body,
         body_sha256: &[],
-        locations: &locations,
+        ..OutgoingEvent::new(event, &locations)
     };
 
     let draft = match Draft::new(&outgoing, plan) {

@@ -3,6 +3,7 @@
 
 use crate::signing::Signing;
 use bytes::Bytes;
+use hooks_core::event::Event;
 use hooks_verify::{Header, Locations, Secret};
 use sha2::{Digest as _, Sha256};
 use url::Url;
@@ -47,7 +48,24 @@ pub struct OutgoingEvent<'a> {
     pub locations: &'a Locations,
 }
 
-impl OutgoingEvent<'_> {
+impl<'a> OutgoingEvent<'a> {
+    /// Borrows the parts of a stored event.
+    pub fn new(event: &'a Event, locations: &'a Locations) -> Self {
+        Self {
+            source: &event.source,
+            sequence: event.sequence,
+            id: &event.event_id,
+            provider_id: event.provider_or_event_id(),
+            event_type: event.event_type.as_deref(),
+            method: &event.method,
+            target: &event.target,
+            headers: &event.headers,
+            body: &event.body,
+            body_sha256: &event.body_sha256,
+            locations,
+        }
+    }
+
     /// The SHA-256 of the body that is sent. Reuses the stored digest if the body is unchanged.
     pub(crate) fn digest_of(&self, sent_body: &Bytes) -> [u8; 32] {
         // Comparing pointers is enough: `Bytes` is immutable, so a changed body has a new address.

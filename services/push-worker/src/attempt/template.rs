@@ -100,19 +100,7 @@ impl RequestTemplate {
 
     /// Borrows a stored event in the form that `hooks_outgoing` takes.
     pub fn event<'a>(&'a self, event: &'a Event) -> hooks_outgoing::OutgoingEvent<'a> {
-        hooks_outgoing::OutgoingEvent {
-            source: &event.source,
-            sequence: event.sequence,
-            id: &event.event_id,
-            provider_id: event.provider_or_event_id(),
-            event_type: event.event_type.as_deref(),
-            method: &event.method,
-            target: &event.target,
-            headers: &event.headers,
-            body: &event.body,
-            body_sha256: &event.body_sha256,
-            locations: &self.locations,
-        }
+        hooks_outgoing::OutgoingEvent::new(event, &self.locations)
     }
 
     /// Creates a draft of the request for an event, without credentials or signatures. Fails if
