@@ -11,6 +11,7 @@ use hooks_inspector_api::Role;
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::{
     Attempt, Delivery, LastOutcome, MAX_COUNTED, StateWord, Subscription, SubscriptionTest,
+    redirect_error,
 };
 use hooks_outgoing::handler_error::{headline, is_error};
 use hooks_push_api::settings::SubscriptionSettings;
@@ -268,12 +269,11 @@ impl<'a> From<&'a SubscriptionTest> for RequestResult<'a> {
 }
 
 impl RequestResult<'_> {
-    /// Returns the status, except for a redirect with an error, because that error says more: it
-    /// names the redirect's target.
+    /// Returns the status, unless a redirect's error says more.
     fn plain_status(&self) -> Option<i32> {
-        match self.status {
-            Some(300..400) if self.error.is_some() => None,
-            status => status,
+        match redirect_error(self.status, self.error) {
+            Some(_) => None,
+            None => self.status,
         }
     }
 

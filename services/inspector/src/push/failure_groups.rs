@@ -252,8 +252,9 @@ pub fn text_of(attempt: &Attempt) -> Option<&str> {
     text.filter(|text| !text.is_empty())
 }
 
-/// The error of the last request, while the delivery is given up or retried because of it.
-pub fn last_error(detail: &DeliveryDetail) -> Option<&str> {
+/// The error of the last request, while the delivery is given up or retried because of it. That
+/// request may be a late one, because the database groups failures by it too.
+fn last_error(detail: &DeliveryDetail) -> Option<&str> {
     let is_undelivered = matches!(
         detail.delivery.state,
         DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Failed

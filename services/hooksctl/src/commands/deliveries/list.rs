@@ -6,13 +6,13 @@ use crate::args::period::PeriodBounds;
 use crate::args::state::one_of;
 use crate::client::Inspector;
 use crate::error::CommandError;
-use crate::output::delivery::{brief, event_name, is_stopped, last_problem, state};
+use crate::output::delivery::{brief, event_name, last_problem, state};
 use crate::output::fields::{List, time};
 use crate::output::{Colour, Column, Paint, hooksctl, note, printable, with_commands};
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::push::{Delivery, DeliveryQuery, StateFilter, Subscription};
+use hooks_inspector_api::push::{Delivery, DeliveryQuery, StateFilter, Subscription, WaitsFor};
 use std::time::{Duration, Instant};
 
 /// How often `--wait` reads the list.
@@ -202,25 +202,19 @@ fn cells(delivery: &Delivery) -> Vec<String> {
 
 /// Returns the problem of the last attempt, if that is why the event has not arrived.
 fn current_problem(delivery: &Delivery) -> Option<String> {
-    match delivery.state {
-        DeliveryState::Pending if is_stopped(delivery.subscription_state) => None,
-        DeliveryState::Pending | DeliveryState::Failed => last_problem(delivery),
-        DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => None,
+    if !delivery.is_actionable() || delivery.waits_for() == Some(WaitsFor::Subscription) {
+        return None;
     }
+    last_problem(delivery)
 }
 
 /// Says when the delivery was completed, or when its next attempt is due.
 fn time_cell(delivery: &Delivery) -> String {
-    if delivery.state != DeliveryState::Pending {
-        return delivery.completed_at.map(time).unwrap_or_default();
-    }
-    if is_stopped(delivery.subscription_state) {
-        return String::new();
-    }
-
-    match delivery.next_attempt_at {
-        Some(at) if delivery.waits_for_period => format!("due {}", time(at)),
-        Some(at) => format!("next {}", time(at)),
-        None => "after earlier events".to_owned(),
+    match delivery.waits_for() {
+        None => delivery.completed_at.map(time).unwrap_or_default(),
+        Some(WaitsFor::Subscription) => String::new(),
+        Some(WaitsFor::EarlierEvents) => "after earlier events".to_owned(),
+        Some(WaitsFor::NewerEvents(at)) => format!("due {}", time(at)),
+        Some(WaitsFor::FirstAttempt(at) | WaitsFor::Retry(at)) => format!("next {}", time(at)),
     }
 }

@@ -6,7 +6,6 @@ use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::delivery::event_name;
 use crate::output::{Hint, hooksctl, note, printable, quoted, with_commands};
 use anyhow::Result;
-use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::push::Delivery;
 
@@ -112,12 +111,7 @@ fn choose(mut deliveries: Vec<Delivery>, action: DeliveryAction) -> Result<Deliv
     let event = deliveries.first().map(event_name).unwrap_or_default();
     let resend_warning = deliveries.iter().find_map(Delivery::resend_warning);
     if deliveries.len() > 1 {
-        deliveries.retain(|delivery| {
-            matches!(
-                delivery.state,
-                DeliveryState::Pending | DeliveryState::Failed
-            )
-        });
+        deliveries.retain(Delivery::is_actionable);
     }
 
     if deliveries.len() > 1 {

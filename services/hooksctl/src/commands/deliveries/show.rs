@@ -6,7 +6,7 @@ use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::{Exit, ExitExt as _};
 use crate::output::delivery::{
-    RequestResult, delivery_name, error_headline, event_name, is_stopped, resume, state,
+    RequestResult, delivery_name, error_headline, event_name, resume, state,
 };
 use crate::output::fields::{facts, json_line, optional, time};
 use crate::output::{
@@ -15,7 +15,9 @@ use crate::output::{
 use anyhow::Result;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, HistoryEntry};
+use hooks_inspector_api::push::{
+    Advice, Attempt, Delivery, DeliveryDetail, DeliveryResult, HistoryEntry, LastFailure,
+};
 use hooks_outgoing::handler_error::without_markup;
 use hooks_push_api::SignatureRenewal;
 
@@ -75,7 +77,7 @@ fn print_overview(global: &Global, deliveries: &[Delivery]) -> Result<()> {
 
     let worst = deliveries
         .iter()
-        .find(|delivery| needs_explanation(delivery))
+        .find(|delivery| !delivery.is_delivered() && delivery.replaced_by.is_none())
         .unwrap_or(&deliveries[0]);
     let name = quoted(&printable(&worst.subscription_name));
     let command = hooksctl!(
@@ -83,11 +85,6 @@ fn print_overview(global: &Global, deliveries: &[Delivery]) -> Result<()> {
         event_name(worst)
     );
     line(&labelled_command("Details", &command))
-}
-
-/// Whether the event has neither arrived nor been replaced.
-fn needs_explanation(delivery: &Delivery) -> bool {
-    !delivery.is_delivered() && delivery.replaced_by.is_none()
 }
 
 /// Repeats the user's arguments that name the delivery, for a suggested command.
@@ -100,122 +97,104 @@ fn quoted_arguments(args: &Args) -> String {
 }
 
 async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) -> Result<()> {
-    let DeliveryDetail {
-        delivery,
-        attempt_history: attempts,
-        ..
-    } = detail;
-    let last = attempts.iter().rfind(|attempt| !attempt.late);
+    let delivery = &detail.delivery;
 
     prose(&format!(
         "{}    {}",
         delivery_name(delivery),
         state(Paint::stdout(), delivery)
     ))?;
-    if needs_explanation(delivery) {
-        prose(&explanation(detail, last))?;
-    } else if detail.stale_signature_seconds.is_some() {
-        prose(&printable(&detail.status_message))?;
+    match detail.result() {
+        DeliveryResult::Delivered
+        | DeliveryResult::ReplayCancelled
+        | DeliveryResult::Replaced(_) => {}
+        DeliveryResult::DeliveredWithExpiredSignature => prose(&printable(&detail.status_message))?,
+        DeliveryResult::Cancelled
+        | DeliveryResult::Sending
+        | DeliveryResult::Waiting
+        | DeliveryResult::Failed => {
+            prose(&explanation(detail))?;
+        }
     }
-    if let Some(next) = next_step(inspector, detail, arguments).await? {
-        line(&next)?;
+    if let Some(advice) = detail.advice() {
+        line(&command_for(advice, inspector, delivery, arguments).await?)?;
     }
 
     line("")?;
     print_attempts(detail)?;
-    if let Some(last) = last {
+    if let Some(last) = detail.last_attempt() {
         print_response(last)?;
     }
 
-    if let Some(last) = last
-        && would_recording_help(inspector, detail, last).await?
-    {
-        let name = quoted(&printable(&delivery.subscription_name));
-        let record = hooksctl!("subscriptions update {name} --recorded-response-bytes 1024")
-            .needs(Role::Admin);
-        line(&labelled_command(
-            "Record its responses from now on",
-            &record,
-        ))?;
-        line("")?;
+    if detail.lacks_response() {
+        offer_recording(inspector, detail).await?;
     }
 
+    let last_url = detail.attempt_history.last().map(|last| last.url.as_str());
     facts(&[
         ("Event", describe_event(inspector, delivery).await),
-        (
-            "Sent to",
-            optional(attempts.last().map(|attempt| attempt.url.as_str())),
-        ),
+        ("Sent to", optional(last_url)),
         ("Id", printable(delivery.id.as_str())),
     ])
 }
 
-/// Whether the attempt got an error response whose body is missing because recording is off.
-async fn would_recording_help(
-    inspector: &Inspector,
-    detail: &DeliveryDetail,
-    attempt: &Attempt,
-) -> Result<bool> {
-    let is_error_response = attempt.status >= Some(400) && attempt.error.is_some();
-    if !is_error_response || attempt.response.is_some() || detail.record_error_responses {
-        return Ok(false);
+/// Prints the command that turns on the recording of responses, unless it is already on.
+async fn offer_recording(inspector: &Inspector, detail: &DeliveryDetail) -> Result<()> {
+    let delivery = &detail.delivery;
+    let subscription = inspector.subscription(&delivery.subscription_id).await?;
+    if subscription.records_errors(detail.record_error_responses) {
+        return Ok(());
     }
 
-    let subscription = inspector
-        .subscription(&detail.delivery.subscription_id)
-        .await?;
-    Ok(subscription.settings.recorded_response_bytes == 0)
+    let name = quoted(&printable(&delivery.subscription_name));
+    let record =
+        hooksctl!("subscriptions update {name} --recorded-response-bytes 1024").needs(Role::Admin);
+    line(&labelled_command(
+        "Record its responses from now on",
+        &record,
+    ))?;
+    line("")
 }
 
-/// Returns the command that gets the event delivered or shows its replacement, if one is needed.
-async fn next_step(
+/// Returns the command that follows the advice, with its label.
+async fn command_for(
+    advice: Advice<'_>,
     inspector: &Inspector,
-    detail: &DeliveryDetail,
+    delivery: &Delivery,
     arguments: &str,
-) -> Result<Option<String>> {
+) -> Result<String> {
     let retry = hooksctl!("deliveries retry {arguments}").needs(Role::Operator);
-    let delivery = &detail.delivery;
 
-    if let Some(event) = delivery.replacement() {
-        let name = quoted(&printable(&delivery.subscription_name));
-        let show = hooksctl!(
-            "deliveries show {} --subscription {name}",
-            printable(&event)
-        );
-        return Ok(Some(labelled_command("See the newer event", &show)));
-    }
-
-    let next = match delivery.state {
-        DeliveryState::Pending | DeliveryState::Failed
-            if is_stopped(delivery.subscription_state) =>
-        {
+    let (label, command) = match advice {
+        Advice::SeeReplacement(sequence) => {
+            let source = printable(&delivery.source);
+            let name = quoted(&printable(&delivery.subscription_name));
+            let show = hooksctl!("deliveries show {source}/{sequence} --subscription {name}");
+            ("See the newer event", show)
+        }
+        Advice::Resume => {
             let subscription = inspector.subscription(&delivery.subscription_id).await?;
-            labelled_command("Resume it", &resume(&subscription))
+            ("Resume it", resume(&subscription))
         }
-        DeliveryState::Pending => match &detail.queue.blocked_by {
-            Some(id) => labelled_command(
-                "See what blocks it",
-                &hooksctl!("deliveries show {}", printable(id.as_str())),
-            ),
-            None => labelled_command("Retry it now", &retry),
-        },
-        DeliveryState::Failed => labelled_command("Retry it", &retry),
-        DeliveryState::Processing | DeliveryState::Delivered | DeliveryState::Cancelled => {
-            return Ok(None);
+        Advice::SeeBlocker(id) => {
+            let show = hooksctl!("deliveries show {}", printable(id.as_str()));
+            ("See what blocks it", show)
         }
+        Advice::RetryNow => ("Retry it now", retry),
+        Advice::Retry => ("Retry it", retry),
     };
-    Ok(Some(next))
+    Ok(labelled_command(label, &command))
 }
 
 /// Says why the event has not arrived, and what happens next.
-fn explanation(detail: &DeliveryDetail, last: Option<&Attempt>) -> String {
-    let reason = if let Some(reason) = &detail.queue.unsent_reason {
-        let reason = printable(reason.trim_end_matches('.'));
-        format!("No request was sent: {reason}.")
-    } else if let Some(last) = last {
-        RequestResult::from(last).sentence(&last.url)
-    } else {
-        String::new()
+fn explanation(detail: &DeliveryDetail) -> String {
+    let reason = match detail.last_failure() {
+        Some(LastFailure::NotSent(reason)) => {
+            let reason = printable(reason.trim_end_matches('.'));
+            format!("No request was sent: {reason}.")
+        }
+        Some(LastFailure::Attempt(last)) => RequestResult::from(last).sentence(&last.url),
+        None => String::new(),
     };
 
     format!("{reason} {}", printable(&detail.status_message))

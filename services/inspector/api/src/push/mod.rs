@@ -1,5 +1,6 @@
 //! Subscriptions and their deliveries.
 
+mod advice;
 mod apply;
 mod changes;
 mod deliveries;
@@ -13,6 +14,7 @@ mod waiting;
 pub mod window;
 mod wording;
 
+pub use advice::*;
 pub use apply::*;
 pub use changes::{CreateSubscriptionRequest, SettingsChange};
 pub use deliveries::*;

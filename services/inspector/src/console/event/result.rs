@@ -4,9 +4,7 @@ use super::detail_data::EventData;
 use super::event_tab::EventTab;
 use super::forwarder;
 use crate::console::parts::guide::forward_command;
-use crate::console::parts::outcome::{
-    ResultCard, buttons, card, has_failed, last_success, resume_hint,
-};
+use crate::console::parts::outcome::{ResultCard, buttons, card, resume_hint};
 use crate::console::subscriptions::status::blocker;
 use crate::http::{RequestContext, encode};
 use crate::push::status::StatusDetails;
@@ -20,7 +18,7 @@ use crate::ui::wording::{Tone, prose, took};
 use hooks_core::event::Event;
 use hooks_core::event::delivery::{DeliveryState, SubscriptionId};
 use hooks_filter::{Exclusion, UnreadableBody};
-use hooks_inspector_api::push::{DeliveryDetail, Subscription};
+use hooks_inspector_api::push::{DeliveryDetail, DeliveryResult, Subscription};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
@@ -40,7 +38,10 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
     // A success with an expired signature gets a card too, because the handler may have ignored the
     // event.
     let (delivered, needs_card): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
-        detail.delivery.is_delivered() && detail.stale_signature_seconds.is_none()
+        matches!(
+            detail.result(),
+            DeliveryResult::Delivered | DeliveryResult::ReplayCancelled
+        )
     });
 
     let mut cards = subscription_cards(context, data, &needs_card);
@@ -105,7 +106,8 @@ fn success_note(detail: &DeliveryDetail) -> String {
     if delivery.history_length() > 1 {
         return counted(delivery.history_length(), "attempt");
     }
-    last_success(detail)
+    detail
+        .last_attempt()
         .map(|attempt| took(attempt.duration_ms))
         .unwrap_or_default()
 }
@@ -123,9 +125,9 @@ fn subscription_cards(
 
     let mut cards = Vec::new();
     for detail in needs_card {
-        let urgency = match detail.delivery.state {
-            _ if has_failed(detail) => 0,
-            DeliveryState::Cancelled => 4,
+        let urgency = match detail.result() {
+            DeliveryResult::Failed => 0,
+            DeliveryResult::Cancelled | DeliveryResult::Replaced(_) => 4,
             _ => 1,
         };
         cards.push((

@@ -22,7 +22,7 @@ use crate::ui::wording::{
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::push::{Attempt, DeliveryDetail, HistoryEntry};
+use hooks_inspector_api::push::{Attempt, DeliveryDetail, HistoryEntry, redirect_error};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::Outcome;
 use maud::{Markup, html};
@@ -437,7 +437,7 @@ fn attempt_details(attempt: &Attempt) -> Markup {
                     None => { "It " (outcome.unwrap_or_default()) "." },
                 }
                 @if attempt.late { " (late, because another worker had taken over)" }
-                @if let (Some(300..400), Some(error)) = (attempt.status, &attempt.error) { p { (error) } }
+                @if let Some(error) = redirect_error(attempt.status, attempt.error.as_deref()) { p { (error) } }
                 @if let Some(text) = text_of(attempt) {
                     @let preview = response_preview(attempt.status, text);
                     pre { (preview) } (full_text(text, &preview))
@@ -478,7 +478,11 @@ fn next_attempt(detail: &DeliveryDetail) -> Option<TimelineItem> {
 
 /// Offers to turn on the recording of responses, if an error response was not recorded.
 pub fn recording_offer(context: &RequestContext, data: &EventData) -> Markup {
-    let Some(detail) = data.deliveries.iter().find(|detail| lacks_response(detail)) else {
+    let Some(detail) = data
+        .deliveries
+        .iter()
+        .find(|detail| detail.lacks_response())
+    else {
         return html! {};
     };
 
@@ -487,12 +491,4 @@ pub fn recording_offer(context: &RequestContext, data: &EventData) -> Markup {
         .find(|subscription| subscription.id == detail.delivery.subscription_id)
         .map(|subscription| offer_to_record_responses(context, subscription))
         .unwrap_or_default()
-}
-
-/// Whether the last attempt got an error response that was not recorded.
-fn lacks_response(detail: &DeliveryDetail) -> bool {
-    let Some(last) = detail.attempt_history.last() else {
-        return false;
-    };
-    last.status >= Some(400) && last.outcome != Outcome::Succeeded && last.response.is_none()
 }

@@ -2,7 +2,7 @@
 
 use crate::http::RequestContext;
 use crate::push::cause::Cause;
-use crate::push::failure_groups::last_error;
+use crate::push::failure_groups::text_of;
 use crate::push::rights::may_change;
 use crate::ui::confirm;
 use crate::ui::icons::styled_icon;
@@ -11,9 +11,11 @@ use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
 use crate::ui::wording::{Tone, prose, took};
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
-use hooks_inspector_api::push::{Attempt, DeliveryDetail, LastOutcome, Subscription};
+use hooks_inspector_api::push::{
+    Advice, DeliveryDetail, DeliveryResult, LastFailure, LastOutcome, Subscription, redirect_error,
+};
 use hooks_outgoing::handler_error::{headline, is_error, without_markup};
-use hooks_push_api::{ErrorKind, Outcome, SubscriptionState};
+use hooks_push_api::{ErrorKind, SubscriptionState};
 use maud::{Markup, Render, html};
 use time::OffsetDateTime;
 
@@ -124,64 +126,53 @@ pub fn card(detail: &DeliveryDetail) -> ResultCard {
         .claim_expires_at
         .is_none_or(|until| until.0 <= OffsetDateTime::now_utc());
 
-    let (title, text) = match delivery.state {
-        DeliveryState::Delivered if detail.stale_signature_seconds.is_some() => {
-            let title = html! { "Delivered to " (name) " with an expired signature" };
-            return ResultCard::new(Tone::Busy, title, html! { (prose(&detail.status_message)) });
+    let delivered = html! { "Delivered to " (name) };
+    let not_sent = html! { "Not sent to " (name) };
+
+    match detail.result() {
+        DeliveryResult::Delivered => {
+            let text = html! { @if let Some(last) = detail.last_attempt() {
+                "It took " (took(last.duration_ms)) "."
+            } };
+            ResultCard::new(Tone::Good, delivered, text)
         }
-        DeliveryState::Pending | DeliveryState::Failed => return undelivered_card(detail, &name),
-        DeliveryState::Delivered => (
-            "Delivered to ",
-            html! { @if let Some(last) = last_success(detail) { "It took " (took(last.duration_ms)) "." } },
-        ),
-        DeliveryState::Cancelled if delivery.delivered_before_cancel => {
-            ("Delivered to ", html! { "A later replay was cancelled." })
+        DeliveryResult::DeliveredWithExpiredSignature => {
+            let title = html! { (delivered) " with an expired signature" };
+            ResultCard::new(Tone::Busy, title, html! { (prose(&detail.status_message)) })
         }
-        DeliveryState::Cancelled => match delivery.replaced_by {
-            Some(sequence) => (
-                "Not sent to ",
-                html! { (replaced_by(&delivery.source, sequence)) "." },
-            ),
-            None => ("Not sent to ", html! { (detail.status_message) }),
-        },
-        DeliveryState::Processing => (
-            "Sending to ",
-            html! { @if is_abandoned { (detail.status_message) } },
+        DeliveryResult::ReplayCancelled => ResultCard::new(
+            Tone::Good,
+            delivered,
+            html! { "A later replay was cancelled." },
         ),
-    };
-
-    // A cancelled replay counts as good if the event was delivered earlier.
-    let tone = match delivery.state {
-        _ if delivery.is_delivered() => Tone::Good,
-        DeliveryState::Cancelled => Tone::Idle,
-        _ => Tone::Busy,
-    };
-    ResultCard::new(tone, html! { (title) (name) }, text)
+        DeliveryResult::Replaced(sequence) => {
+            let text = html! { (replaced_by(&delivery.source, sequence)) "." };
+            ResultCard::new(Tone::Idle, not_sent, text)
+        }
+        DeliveryResult::Cancelled => {
+            ResultCard::new(Tone::Idle, not_sent, html! { (detail.status_message) })
+        }
+        DeliveryResult::Sending => {
+            let text = html! { @if is_abandoned { (detail.status_message) } };
+            ResultCard::new(Tone::Busy, html! { "Sending to " (name) }, text)
+        }
+        DeliveryResult::Waiting => {
+            undelivered_card(detail, Tone::Busy, html! { "Waiting for " (name) })
+        }
+        DeliveryResult::Failed => {
+            undelivered_card(detail, Tone::Bad, html! { "Not delivered to " (name) })
+        }
+    }
 }
 
-/// The last successful attempt of a delivery.
-pub fn last_success(detail: &DeliveryDetail) -> Option<&Attempt> {
-    let mut attempts = detail.attempt_history.iter();
-    attempts.rfind(|attempt| attempt.outcome == Outcome::Succeeded)
-}
-
-/// Whether a delivery was given up, or waits for a retry.
-pub fn has_failed(detail: &DeliveryDetail) -> bool {
-    let delivery = &detail.delivery;
-    let was_tried = detail.queue.retry_budget_used > 0;
-
-    delivery.state == DeliveryState::Failed
-        || (delivery.state == DeliveryState::Pending && was_tried)
-}
-
-/// Explains a pending or failed delivery. `name` is the link to its subscription.
-fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> ResultCard {
+/// Explains a pending or failed delivery.
+fn undelivered_card(detail: &DeliveryDetail, tone: Tone, title: Markup) -> ResultCard {
     let delivery = &detail.delivery;
     let is_given_up = delivery.state == DeliveryState::Failed;
     let is_active = delivery.subscription_state == SubscriptionState::Active;
 
     let text = html! {
-        @if let Some(sentence) = last_failure(detail) { (sentence) " " }
+        @if let Some(sentence) = failure_sentence(detail) { (sentence) " " }
         (prose(&detail.status_message))
         @if let Some(id) = &detail.queue.blocked_by {
             " " a href=(format!("/deliveries/{id}")) { "See the delivery that blocks it" } "."
@@ -189,39 +180,37 @@ fn undelivered_card(detail: &DeliveryDetail, name: &Markup) -> ResultCard {
         @if is_given_up && !is_active { " The subscription is " (delivery.subscription_state) "." }
     };
 
-    let card = if has_failed(detail) {
-        ResultCard::new(Tone::Bad, html! { "Not delivered to " (name) }, text)
-    } else {
-        ResultCard::new(Tone::Busy, html! { "Waiting for " (name) }, text)
+    let response = match detail.last_failure() {
+        Some(LastFailure::Attempt(attempt)) => text_of(attempt),
+        Some(LastFailure::NotSent(_)) | None => None,
     };
     ResultCard {
-        response: error_block(last_error(detail)),
-        ..card
+        response: error_block(response),
+        ..ResultCard::new(tone, title, text)
     }
 }
 
 /// Says in a sentence how the delivery's last attempt or unsent failure ended.
-fn last_failure(detail: &DeliveryDetail) -> Option<String> {
-    let delivery = &detail.delivery;
-
-    if let Some(reason) = &detail.queue.unsent_reason {
-        return Some(format!("No request was sent: {}", with_full_stop(reason)));
-    }
-    if let Some(300..400) = delivery.last_status
-        && let Some(error) = &delivery.last_error
-    {
+fn failure_sentence(detail: &DeliveryDetail) -> Option<String> {
+    let attempt = match detail.last_failure()? {
+        LastFailure::Attempt(attempt) => attempt,
+        LastFailure::NotSent(reason) => {
+            return Some(format!("No request was sent: {}", with_full_stop(reason)));
+        }
+    };
+    if let Some(error) = redirect_error(attempt.status, attempt.error.as_deref()) {
         return Some(format!("Last attempt: {}", with_full_stop(error)));
     }
 
     // For any other reason of failure, the status message says what happened.
-    if !matches!(delivery.failure, None | Some(FailureReason::Exhausted)) {
+    if !matches!(
+        detail.delivery.failure,
+        None | Some(FailureReason::Exhausted)
+    ) {
         return None;
     }
-    let description = response_text(
-        delivery.last_status,
-        delivery.last_outcome,
-        delivery.last_error_kind,
-    )?;
+    let outcome = Some(attempt.outcome.into());
+    let description = response_text(attempt.status, outcome, attempt.error_kind)?;
     Some(format!("It {description}."))
 }
 
@@ -282,8 +271,7 @@ pub fn error_block(text: Option<&str>) -> Markup {
 
 /// Shows administrators a link that turns on the recording of responses, unless it is already on.
 pub fn offer_to_record_responses(context: &RequestContext, subscription: &Subscription) -> Markup {
-    let is_recorded = subscription.settings.recorded_response_bytes > 0
-        || context.state.config.push.record_error_responses;
+    let is_recorded = subscription.records_errors(context.state.config.push.record_error_responses);
 
     html! { @if !is_recorded && context.caller.is_admin() { p.hint {
         "The text of responses is not recorded. "
@@ -317,10 +305,7 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
 
     let has_actions = may_change(&context.caller, delivery)
         && delivery.subscription_state != SubscriptionState::Deleted
-        && matches!(
-            delivery.state,
-            DeliveryState::Failed | DeliveryState::Pending
-        );
+        && delivery.is_actionable();
     let class = if is_first && !delivery.waits_for_period {
         "primary"
     } else {
@@ -331,15 +316,17 @@ pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool
         @if detail.retry_needs_admin {
             small { "The filter now excludes this event. Only an administrator can retry it." }
         }
-        @else if delivery.subscription_state == SubscriptionState::Active {
-            @if delivery.state == DeliveryState::Failed || delivery.next_attempt_at.is_some() {
+        @else { @match detail.advice() {
+            Some(Advice::Retry | Advice::RetryNow) => {
                 form.inline method="post" action=(action("retry")) {
                     (csrf(&context.caller))
                     button data-retry-for=(delivery.subscription_id) class=(class) { "Retry now" }
                 }
-            }
-        }
-        @else { (resume_hint(context)) }
+            },
+            Some(Advice::Resume) => (resume_hint(context)),
+            // The card's text has the links for these steps.
+            Some(Advice::SeeBlocker(_) | Advice::SeeReplacement(_)) | None => {},
+        } }
         (confirm::link(&action("cancel"), "Cancel", "button"))
     } }
 }

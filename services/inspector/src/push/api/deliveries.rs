@@ -184,28 +184,20 @@ async fn prepare_for_display(
         }
     }
 
-    let last = detail.attempt_history.iter().rfind(|attempt| !attempt.late);
-    if let Some(age) = detail.stale_signature_seconds
-        && let Some(attempt) = last
-    {
-        let advice = old_signature_advice(age, attempt);
-        detail.status_message = format!("{} {advice}", detail.status_message);
-    }
+    let Some(attempt) = detail.last_attempt() else {
+        return Ok(detail);
+    };
 
+    let mut sentences = vec![detail.status_message.clone()];
+    if let Some(age) = detail.stale_signature_seconds {
+        sentences.push(old_signature_advice(age, attempt));
+    }
     let delivery = &detail.delivery;
-    let is_undelivered = matches!(
-        delivery.state,
-        DeliveryState::Pending | DeliveryState::Failed
-    );
-    if is_undelivered
-        && delivery.subscription_state != SubscriptionState::Deleted
-        && let Some(attempt) = last
-    {
-        for advice in failure_advice(context, db, delivery, attempt).await? {
-            detail.status_message = format!("{} {advice}", detail.status_message);
-        }
+    if delivery.is_actionable() && delivery.subscription_state != SubscriptionState::Deleted {
+        sentences.extend(failure_advice(context, db, delivery, attempt).await?);
     }
 
+    detail.status_message = sentences.join(" ");
     Ok(detail)
 }
 

@@ -171,11 +171,7 @@ impl Tool for ExplainEvent {
 /// Returns the *finding* that covers this delivery, if any. A finding says what a subscription's
 /// failing events have in common, such as their currency.
 async fn finding(inspector: &Inspector, delivery: &Delivery) -> Option<String> {
-    let is_failing = matches!(
-        delivery.state,
-        DeliveryState::Failed | DeliveryState::Pending
-    );
-    if !is_failing || delivery.history_length() == 0 {
+    if !delivery.is_actionable() || delivery.history_length() == 0 {
         return None;
     }
 

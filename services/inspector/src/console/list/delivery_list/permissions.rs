@@ -5,17 +5,12 @@ use crate::console::list::count::Count;
 use crate::console::list::view::ListView;
 use crate::events::undelivered::{UndeliveredEntries, UndeliveredEntry};
 use crate::push::rights::may_change;
-use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::push::Delivery;
 use hooks_push_api::SubscriptionState;
 
 /// Whether the delivery's row gets a checkbox.
 pub fn can_select(view: &ListView<'_>, delivery: &Delivery) -> bool {
-    let is_undelivered = matches!(
-        delivery.state,
-        DeliveryState::Failed | DeliveryState::Pending
-    );
-    is_undelivered && may_change(&view.context.caller, delivery)
+    delivery.is_actionable() && may_change(&view.context.caller, delivery)
 }
 
 /// Whether to offer an action for all `count` deliveries of the tab. Bulk actions can't select by

@@ -16,7 +16,7 @@ use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::wording::{Tone, counted, time_until};
 use hooks_core::event::delivery::DeliveryState;
-use hooks_inspector_api::push::{Delivery, Subscription};
+use hooks_inspector_api::push::{Delivery, StateWord, Subscription, WaitsFor};
 use hooks_push_api::SubscriptionState;
 use maud::{Markup, html};
 use time::OffsetDateTime;
@@ -184,15 +184,12 @@ fn next_step(subscription: &Subscription, delivery: Option<&Delivery>) -> Markup
         };
     };
 
-    html! { @match (delivery.state, delivery.next_attempt_at) {
-        (DeliveryState::Failed, _) => "given up",
-        (DeliveryState::Processing, _) => "sending",
-        // It has ended since the list was read.
-        (DeliveryState::Delivered | DeliveryState::Cancelled, _) => (delivery.state),
-        _ if !is_active => (subscription.state),
-        (_, None) => "waits for its key",
-        (_, Some(due)) if delivery.history_length() > 0 && due.0 <= OffsetDateTime::now_utc() => "retrying",
-        (_, Some(due)) if delivery.history_length() > 0 => { "retry " (time_until(due.0)) },
-        (_, Some(due)) => { "due " (time_until(due.0)) },
+    html! { @match delivery.waits_for() {
+        None => (StateWord::from(delivery.state)),
+        Some(WaitsFor::Subscription) => (delivery.subscription_state),
+        Some(WaitsFor::EarlierEvents) => "waits for its key",
+        Some(WaitsFor::Retry(due)) if due.0 <= OffsetDateTime::now_utc() => "retrying",
+        Some(WaitsFor::Retry(due)) => { "retry " (time_until(due.0)) },
+        Some(WaitsFor::FirstAttempt(due) | WaitsFor::NewerEvents(due)) => { "due " (time_until(due.0)) },
     } }
 }

@@ -1,7 +1,7 @@
 //! The test of a new subscription, which is an ordinary replay of one event.
 
 use crate::console::deliveries::delivery::test_delivery_path;
-use crate::console::parts::outcome::{self, ResultCard, has_failed};
+use crate::console::parts::outcome::{self, ResultCard};
 use crate::console::parts::problem_view;
 use crate::events::bulk_replay::replay_one;
 use crate::http::error::Error;
@@ -20,7 +20,7 @@ use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_inspector_api::bulk_replay::BulkReplay;
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::problems::Severity;
-use hooks_inspector_api::push::{DeliveryDetail, Subscription};
+use hooks_inspector_api::push::{DeliveryDetail, DeliveryResult, Subscription};
 use hooks_push_api::Outcome;
 use maud::{Markup, Render, html};
 
@@ -118,17 +118,18 @@ fn result(
         html! { p class={ "line " (tone.class()) } { (styled_icon(tone.icon(), "")) (text) } }
     };
 
-    match detail.delivery.state {
-        _ if has_failed(detail) => failure(context, subscription, detail).render(),
-        DeliveryState::Delivered if detail.stale_signature_seconds.is_some() => {
-            line(Tone::Busy, &detail.status_message)
-        }
-        DeliveryState::Delivered => {
+    match detail.result() {
+        DeliveryResult::Failed => failure(context, subscription, detail).render(),
+        DeliveryResult::Delivered => {
             html! { div.accepted { (line(Tone::Good, "Your handler accepted it.")) } }
         }
-        DeliveryState::Cancelled => line(Tone::Idle, &detail.status_message),
-        DeliveryState::Processing => line(Tone::Idle, "Sending…"),
-        DeliveryState::Pending | DeliveryState::Failed => line(Tone::Busy, &detail.status_message),
+        DeliveryResult::DeliveredWithExpiredSignature | DeliveryResult::Waiting => {
+            line(Tone::Busy, &detail.status_message)
+        }
+        DeliveryResult::Cancelled
+        | DeliveryResult::ReplayCancelled
+        | DeliveryResult::Replaced(_) => line(Tone::Idle, &detail.status_message),
+        DeliveryResult::Sending => line(Tone::Idle, "Sending…"),
     }
 }
 
@@ -173,7 +174,7 @@ fn failure(
 
 /// The handler's last response, or why there was none.
 fn response(detail: &DeliveryDetail) -> Markup {
-    let Some(attempt) = detail.attempt_history.last() else {
+    let Some(attempt) = detail.last_attempt() else {
         return html! {};
     };
 
