@@ -31,8 +31,6 @@ pub use webhook::ScriptInput;
 
 use std::time::Duration;
 
-/// Whether this platform can isolate a script. If not, every run fails with [`Error::Unavailable`].
-pub const IS_SUPPORTED: bool = cfg!(unix);
 /// The maximum size of a script, which is compiled anew for every event.
 pub const MAX_SCRIPT_BYTES: usize = 64 << 10;
 /// The maximum size of a body that a script receives (after decompression) or returns.
