@@ -9,15 +9,14 @@
 //! ) -> Result<Json<Page<User>>, Error>
 //! ```
 
-use super::description::{OperationDescription, SchemaType};
 use super::error::Error;
 use super::{RequestContext, Response};
 use futures_util::future::BoxFuture;
+use hooks_server::routes::Operation;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::marker::PhantomData;
-use utoipa::openapi::path::ParameterIn;
 use utoipa::{IntoParams, ToSchema};
 
 /// The second argument of a handler.
@@ -29,7 +28,7 @@ pub trait Input: Sized {
     fn extract(context: &RequestContext) -> Result<Self, Error>;
 
     /// Adds the input to the route's part of the API description.
-    fn describe(description: &mut OperationDescription);
+    fn describe(operation: &mut Operation);
 }
 
 /// What a handler returns.
@@ -37,7 +36,7 @@ pub trait Output {
     fn into_response(self) -> Response;
 
     /// Adds the output to the route's part of the API description.
-    fn describe(description: &mut OperationDescription);
+    fn describe(operation: &mut Operation);
 }
 
 /// An async function that takes the context and at most one [`Input`], and returns an [`Output`].
@@ -46,7 +45,7 @@ pub trait Handler<Inputs>: Copy + Send + Sync + 'static {
     fn call(self, context: RequestContext) -> BoxFuture<'static, Result<Response, Error>>;
 
     /// Adds the handler's input and output to the route's part of the API description.
-    fn describe(description: &mut OperationDescription);
+    fn describe(operation: &mut Operation);
 }
 
 impl<F, Work, O> Handler<()> for F
@@ -59,8 +58,8 @@ where
         Box::pin(async move { Ok(self(context).await?.into_response()) })
     }
 
-    fn describe(description: &mut OperationDescription) {
-        O::describe(description);
+    fn describe(operation: &mut Operation) {
+        O::describe(operation);
     }
 }
 
@@ -78,9 +77,9 @@ where
         })
     }
 
-    fn describe(description: &mut OperationDescription) {
-        I::describe(description);
-        O::describe(description);
+    fn describe(operation: &mut Operation) {
+        I::describe(operation);
+        O::describe(operation);
     }
 }
 
@@ -90,9 +89,9 @@ impl<A: Input, B: Input> Input for (A, B) {
         Ok((A::extract(context)?, B::extract(context)?))
     }
 
-    fn describe(description: &mut OperationDescription) {
-        A::describe(description);
-        B::describe(description);
+    fn describe(operation: &mut Operation) {
+        A::describe(operation);
+        B::describe(operation);
     }
 }
 
@@ -117,8 +116,8 @@ impl<T: DeserializeOwned + IntoParams> Input for Query<T> {
         context.query.deserialize().map(Self)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.query = T::into_params(|| Some(ParameterIn::Query));
+    fn describe(operation: &mut Operation) {
+        operation.add_query::<T>();
     }
 }
 
@@ -131,9 +130,8 @@ impl<T: DeserializeOwned + ToSchema> Input for Json<T> {
         context.json().map(Self)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.body = Some(SchemaType::new::<T>());
-        description.body_required = true;
+    fn describe(operation: &mut Operation) {
+        operation.set_body::<T>();
     }
 }
 
@@ -142,8 +140,8 @@ impl<T: Serialize + ToSchema> Output for Json<T> {
         Response::json(200, &self.0)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.response = Some(SchemaType::new::<T>());
+    fn describe(operation: &mut Operation) {
+        operation.add_json::<T>();
     }
 }
 
@@ -156,8 +154,8 @@ impl<T: DeserializeOwned + ToSchema + Default> Input for OptionalJson<T> {
         context.json().map(Self)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.body = Some(SchemaType::new::<T>());
+    fn describe(operation: &mut Operation) {
+        operation.set_body::<T>().is_required = false;
     }
 }
 
@@ -171,10 +169,8 @@ impl<T: ToSchema> Input for PartialJson<T> {
         Ok(Self(context.json()?, PhantomData))
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.body = Some(SchemaType::new::<T>());
-        description.body_required = true;
-        description.required_members = Some(&[]);
+    fn describe(operation: &mut Operation) {
+        operation.set_body::<T>().required_members = Some(&[]);
     }
 }
 
@@ -187,9 +183,9 @@ impl<T: Serialize + ToSchema> Output for Created<T> {
         Response::json(201, &self.0)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.statuses = &[201];
-        description.response = Some(SchemaType::new::<T>());
+    fn describe(operation: &mut Operation) {
+        operation.statuses = Some(&[201]);
+        operation.add_json::<T>();
     }
 }
 
@@ -208,9 +204,9 @@ impl<T: Serialize + ToSchema> Output for OkOrAccepted<T> {
         }
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.statuses = &[200, 202];
-        description.response = Some(SchemaType::new::<T>());
+    fn describe(operation: &mut Operation) {
+        operation.statuses = Some(&[200, 202]);
+        operation.add_json::<T>();
     }
 }
 
@@ -223,8 +219,8 @@ impl Output for NoContent {
         Response::empty(204)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        description.statuses = &[204];
+    fn describe(operation: &mut Operation) {
+        operation.statuses = Some(&[204]);
     }
 }
 
@@ -238,8 +234,8 @@ impl<O: Output> Output for WithHeader<O> {
         output.into_response().with_header(name, value)
     }
 
-    fn describe(description: &mut OperationDescription) {
-        O::describe(description);
+    fn describe(operation: &mut Operation) {
+        O::describe(operation);
     }
 }
 
@@ -249,5 +245,5 @@ impl Output for Response {
         self
     }
 
-    fn describe(_: &mut OperationDescription) {}
+    fn describe(_: &mut Operation) {}
 }

@@ -6,7 +6,6 @@ pub mod caller;
 mod context;
 mod cookie;
 pub mod csrf;
-mod description;
 pub mod error;
 pub mod form_seal;
 pub mod form_state;

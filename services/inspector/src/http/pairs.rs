@@ -2,6 +2,7 @@
 
 use super::error::Error;
 use hooks_core::FieldError;
+use hooks_server::routes::read_query;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use std::str::FromStr;
@@ -55,10 +56,7 @@ impl Pairs {
             }
         }
 
-        let text = first_values.to_string();
-        let deserializer = serde_html_form::Deserializer::from_bytes(text.as_bytes());
-        serde_path_to_error::deserialize(deserializer)
-            .map_err(|error| FieldError::new(error.path().to_string(), error.inner()).into())
+        Ok(read_query(&first_values.to_string())?)
     }
 
     /// The first non-empty value for this name.

@@ -1,48 +1,16 @@
 //! One route: method, path, who may use it, the handler, and its part of the API description.
 
 use super::access::Access;
-use super::description::OperationDescription;
 use super::error::Error;
 use super::handler::Handler;
 use super::{Pairs, RequestContext, Response};
+use actix_web::http::Method;
 use futures_util::future::BoxFuture;
+use hooks_server::routes::Operation;
 use std::time::Duration;
 
 type BoxedHandler =
     Box<dyn Fn(RequestContext) -> BoxFuture<'static, Result<Response, Error>> + Send + Sync>;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Method {
-    Get,
-    Post,
-    Patch,
-    Delete,
-}
-
-impl Method {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Method::Get => "GET",
-            Method::Post => "POST",
-            Method::Patch => "PATCH",
-            Method::Delete => "DELETE",
-        }
-    }
-
-    /// Whether a request with this method can change something.
-    pub fn changes(self) -> bool {
-        self != Method::Get
-    }
-
-    pub fn to_actix(self) -> actix_web::http::Method {
-        match self {
-            Method::Get => actix_web::http::Method::GET,
-            Method::Post => actix_web::http::Method::POST,
-            Method::Patch => actix_web::http::Method::PATCH,
-            Method::Delete => actix_web::http::Method::DELETE,
-        }
-    }
-}
 
 /// The default limit of a request body: enough for forms and small JSON bodies.
 const SMALL_BODY_BYTES: usize = 64 * 1024;
@@ -70,7 +38,7 @@ pub struct Route {
     /// For how long a form or an `Idempotency-Key` that arrives again counts as a duplicate.
     pub memory: Duration,
     pub max_body_bytes: usize,
-    pub description: OperationDescription,
+    pub operation: Operation,
 }
 
 impl Route {
@@ -80,11 +48,8 @@ impl Route {
         access: Access,
         handler: H,
     ) -> Self {
-        let mut description = OperationDescription {
-            statuses: &[200],
-            ..OperationDescription::default()
-        };
-        H::describe(&mut description);
+        let mut operation = Operation::default();
+        H::describe(&mut operation);
 
         let handler: BoxedHandler = Box::new(move |context| Handler::call(handler, context));
         Self {
@@ -95,20 +60,22 @@ impl Route {
             idempotent: false,
             memory: DEFAULT_MEMORY,
             max_body_bytes: SMALL_BODY_BYTES,
-            description,
+            operation,
         }
     }
 
     /// Sets the name and the summary of the operation in the API description.
     pub(crate) fn about(mut self, operation_id: &'static str, summary: &'static str) -> Self {
-        self.description.operation_id = operation_id;
-        self.description.summary = summary;
+        self.operation.id = operation_id;
+        self.operation.summary = summary;
         self
     }
 
     /// Names the required members of a [`super::PartialJson`] body.
     pub(crate) fn requires(mut self, members: &'static [&'static str]) -> Self {
-        self.description.required_members = Some(members);
+        if let Some(body) = &mut self.operation.body {
+            body.required_members = Some(members);
+        }
         self
     }
 
@@ -149,10 +116,15 @@ impl Route {
         }
     }
 
-    /// Names the media types of a response that has no JSON schema.
-    pub(crate) fn media(mut self, media: &'static [&'static str]) -> Self {
-        self.description.media = media;
+    /// Adds a media type of a response that has no JSON schema.
+    pub(crate) fn media(mut self, media_type: &str) -> Self {
+        self.operation.add_media(media_type);
         self
+    }
+
+    /// Whether a request to this route can change something.
+    pub fn changes(&self) -> bool {
+        self.method != Method::GET
     }
 
     /// Whether this is a page. Pages return HTML, and redirect anonymous callers to the sign-in
@@ -174,8 +146,8 @@ impl Route {
             return Ok(());
         }
 
-        let parameters = &self.description.query;
-        let is_known = |name: &str| parameters.iter().any(|parameter| parameter.name == name);
+        let parameters = &self.operation.parameters;
+        let is_known = |name: &str| parameters.iter().any(|parameter| parameter["name"] == name);
         let Some(unknown_name) = query.names().find(|name| !is_known(name)) else {
             return Ok(());
         };
@@ -191,7 +163,7 @@ impl Route {
     }
 }
 
-/// Builds a [`Route`], such as `route!(Get "/api/users" Admin api::users::list)`.
+/// Builds a [`Route`], such as `route!(GET "/api/users" Admin api::users::list)`.
 macro_rules! route {
     ($method:ident $path:literal $access:ident $handler:path) => {
         Route::new(Method::$method, $path, Access::$access, $handler)

@@ -6,13 +6,13 @@ use super::caller::{Caller, Identification, RequestOrigin};
 use super::context::{FORM_TYPE, IncomingRequest, RequestContext};
 use super::error::Error;
 use super::response::{Body, Response};
-use super::route::{Method, Route};
+use super::route::Route;
 use super::{Cookies, Pairs, cookie, csrf, host, idempotency, prefix};
 use crate::accounts;
 use crate::state::AppState;
 use actix_web::body::SizedStream;
-use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
+use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, StreamExt, stream};
@@ -92,9 +92,9 @@ fn resource(path: &str, routes: Vec<&'static Route>) -> actix_web::Resource {
     for route in routes {
         let handler = move |request, payload, state| serve(route, request, payload, state);
         methods.push(route.method.as_str());
-        resource = resource.route(web::method(route.method.to_actix()).to(handler));
+        resource = resource.route(web::method(route.method.clone()).to(handler));
 
-        if route.method == Method::Get {
+        if route.method == Method::GET {
             methods.push("HEAD");
             resource = resource.route(web::head().to(handler));
         }
@@ -147,7 +147,7 @@ async fn serve(
     let admission = admit(route, &request, payload, &state, &incoming, &mut caller).await;
     let (context, renewed_cookie) = match admission {
         Ok(admission) => admission,
-        Err(Error::Unauthorized) if route.is_page() && route.method == Method::Get => {
+        Err(Error::Unauthorized) if route.is_page() && route.method == Method::GET => {
             return finish(&incoming, redirect_to_sign_in(&request));
         }
         // The first click of a double click has already ended the session.
@@ -177,7 +177,7 @@ async fn serve(
 }
 
 fn request_kind(route: &Route) -> RequestKind {
-    if route.description.media.contains(&EVENT_STREAM) {
+    if route.operation.is_event_stream() {
         RequestKind::Stream
     } else {
         RequestKind::Other
@@ -226,7 +226,7 @@ async fn admit(
     }
 
     let body = read_body(payload, route.max_body_bytes, state.body_time).await?;
-    if route.method.changes() {
+    if route.changes() {
         state.pool.check_commits_can_finish()?;
         check_csrf(route, caller, incoming, &body)?;
     }
@@ -247,10 +247,10 @@ async fn admit(
         params,
         query,
         body,
-        may_use_standby: state.standby.is_some() && !route.method.changes(),
+        may_use_standby: state.standby.is_some() && !route.changes(),
     };
 
-    if !route.is_page() && route.method.changes() && route.description.body.is_none() {
+    if !route.is_page() && route.changes() && route.operation.body.is_none() {
         context.expect_no_members()?;
     }
 
@@ -324,7 +324,7 @@ async fn run_handler(
             log::error!(route = route.path; "handler panicked");
             Err(Error::Internal)
         }
-        Err(_) if route.method.changes() => Err(Error::StillRunning(HANDLER_TIMEOUT.as_secs())),
+        Err(_) if route.changes() => Err(Error::StillRunning(HANDLER_TIMEOUT.as_secs())),
         Err(_) => Err(Error::TimeLimit),
     }
 }
@@ -337,7 +337,7 @@ async fn call_handler(
     if route.idempotent {
         return idempotency::header::once(route, context).await;
     }
-    if route.is_page() && route.method.changes() {
+    if route.is_page() && route.changes() {
         return idempotency::form::once(route, context).await;
     }
 

@@ -1,7 +1,8 @@
 //! The requests for each route. They cover every filter and every kind of paging.
 
+use actix_web::http::Method;
 use hooks_inspector::http::access::Access;
-use hooks_inspector::http::route::{Method, Route};
+use hooks_inspector::http::route::Route;
 use hooks_inspector::routes::table;
 
 /// Objects of the large database to use in paths.
@@ -109,8 +110,8 @@ const AUDITS: &[&str] = &[
 /// The requests for all reading routes, and whether members should send each, too.
 pub fn paths(places: &Places) -> Vec<(String, bool)> {
     let mut all = Vec::new();
-    for route in table().iter().filter(|route| route.method == Method::Get) {
-        if route.description.media == ["text/event-stream"] {
+    for route in table().iter().filter(|route| route.method == Method::GET) {
+        if route.operation.is_event_stream() {
             continue;
         }
 
@@ -126,7 +127,7 @@ pub fn paths(places: &Places) -> Vec<(String, bool)> {
 
 /// The requests for a reading route; None if the route is missing here.
 fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
-    assert_eq!(route.method, Method::Get);
+    assert_eq!(route.method, Method::GET);
     let path = route.path.strip_prefix("/api").unwrap_or(route.path);
 
     let Some(queries) = queries_for(route, path) else {

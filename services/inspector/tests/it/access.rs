@@ -7,7 +7,7 @@ use hooks_inspector::routes::table;
 
 #[tokio::test]
 async fn each_kind_of_route_accepts_exactly_its_callers() {
-    let kind = |route: &Route| (route.access, route.is_page(), route.method.changes());
+    let kind = |route: &Route| (route.access, route.is_page(), route.changes());
 
     let mut examples: Vec<&Route> = Vec::new();
     for route in table() {

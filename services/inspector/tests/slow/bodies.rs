@@ -74,7 +74,7 @@ async fn unknown_body_member_is_rejected_and_the_known_ones_are_listed() {
     let mut errors = Vec::new();
     for route in table()
         .iter()
-        .filter(|route| !route.is_page() && route.method.changes())
+        .filter(|route| !route.is_page() && route.changes())
     {
         let schema = body_schema(&document, route);
         errors.extend(unknown_member_error(&app, &admin, route, &schema).await);
@@ -89,10 +89,10 @@ async fn body_is_optional_exactly_where_the_description_says_so() {
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let nil = uuid::Uuid::nil().to_string();
 
-    for route in table()
-        .iter()
-        .filter(|route| route.description.body.is_some())
-    {
+    for route in table() {
+        let Some(body) = &route.operation.body else {
+            continue;
+        };
         let path = route
             .path
             .replace("{id}", &nil)
@@ -109,7 +109,7 @@ async fn body_is_optional_exactly_where_the_description_says_so() {
 
         assert_eq!(
             response.status == 400,
-            route.description.body_required,
+            body.is_required,
             "{path}: {}",
             response.text()
         );

@@ -37,7 +37,7 @@ async fn each_route_works_only_within_the_operators_sources() {
             );
 
             let (own, changed) = team.visit(route, &team.operator, form).await;
-            if route.path.ends_with("/recover") && route.method.changes() {
+            if route.path.ends_with("/recover") && route.changes() {
                 assert_eq!(own.json()["error"]["code"], "no_recovery");
                 continue;
             }
@@ -47,7 +47,7 @@ async fn each_route_works_only_within_the_operators_sources() {
                 route.path,
                 own.text()
             );
-            assert_eq!(changed, route.method.changes(), "{}", route.path);
+            assert_eq!(changed, route.changes(), "{}", route.path);
         }
     }
 

@@ -2,8 +2,9 @@
 
 use super::access::Gate::{In, Status};
 use super::test_app::{As, Browser, TestApp};
+use actix_web::http::Method;
 use hooks_inspector::http::access::Access;
-use hooks_inspector::http::route::{Method, Route};
+use hooks_inspector::http::route::Route;
 use uuid::Uuid;
 
 /// One caller of each kind.
@@ -118,17 +119,13 @@ fn expected(route: &Route) -> Vec<(&'static str, Gate)> {
     }
 
     // Pages redirect anonymous callers to the sign-in page. The API and changes return 401.
-    let anonymous = if route.is_page() && route.method == Method::Get {
+    let anonymous = if route.is_page() && route.method == Method::GET {
         Status(303)
     } else {
         Status(401)
     };
     // A missing CSRF token only matters for changes.
-    let missing_csrf = if route.method.changes() {
-        Status(403)
-    } else {
-        In
-    };
+    let missing_csrf = if route.changes() { Status(403) } else { In };
     let only = |kinds: &[Access]| admitted_to(route, kinds);
 
     vec![
@@ -273,13 +270,18 @@ pub async fn assert_gates(mut routes: Vec<&Route>, credentials: &[Credential]) {
 
             let path = concrete_path(route);
             let response = match route.method {
-                Method::Get if route.description.media == ["text/event-stream"] => {
+                Method::GET if route.operation.is_event_stream() => {
                     app.open_stream(caller, &path).await
                 }
-                Method::Get => app.get(caller, &path).await,
-                method => {
-                    app.call(caller, method.as_str(), &path, serde_json::Value::Null)
-                        .await
+                Method::GET => app.get(caller, &path).await,
+                _ => {
+                    app.call(
+                        caller,
+                        route.method.as_str(),
+                        &path,
+                        serde_json::Value::Null,
+                    )
+                    .await
                 }
             };
 

@@ -2,7 +2,8 @@
 
 use super::push::deliveries;
 use super::test_app::{As, Browser, Stored, TestApp};
-use hooks_inspector::http::route::{Method, Route};
+use actix_web::http::Method;
+use hooks_inspector::http::route::Route;
 use hooks_testkit::http::RawResponse;
 use serde_json::{Value, json};
 
@@ -114,7 +115,7 @@ impl Team {
 
         let before = self.count("audit where affected > 0").await;
         let response = match route.method {
-            Method::Get => self.app.get(As::Browser(user), &path).await,
+            Method::GET => self.app.get(As::Browser(user), &path).await,
             _ if route.is_page() => self.app.form(Some(user), &path, &[form]).await,
             _ => self.app.call(As::Browser(user), "POST", &path, body).await,
         };

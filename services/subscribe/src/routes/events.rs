@@ -1,8 +1,7 @@
 //! `GET /subscribe/{source}/events…`: lists, exports and fetches stored events of any age.
 
 use super::auth;
-use super::input::{EventPath, FilterHeader, Query, RequestContext, SourcePath};
-use super::output::{DocumentedAs, Download, JsonLines, OCTET_STREAM};
+use super::input::{Query, RequestContext};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
 use crate::search::{self, ContentConditions, EventScan, ScanPage};
@@ -10,7 +9,7 @@ use crate::store::{self, ListedEvent, StoredEvent, Token};
 use actix_web::HttpResponse;
 use actix_web::body::{MessageBody, SizedStream};
 use actix_web::http::header;
-use actix_web::web::{Json, Path};
+use actix_web::web::Json;
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_core::api::{Page, SearchPage};
@@ -29,17 +28,17 @@ use serde::Serialize;
 use std::convert::Infallible;
 use std::sync::Arc;
 
+pub(super) const OCTET_STREAM: &str = "application/octet-stream";
+
 /// Lists one page of events, without their headers and bodies.
 pub(super) async fn list(
     context: RequestContext,
-    path: Path<SourcePath>,
     Query(query): Query<ListQuery>,
-    filter: FilterHeader,
-) -> Result<DocumentedAs<Json<SearchPage<EventSummary>>>, RequestError> {
-    let token = authorized_token(&context, &path.source).await?;
-    let source = path.source.clone();
+) -> Result<HttpResponse, RequestError> {
+    let token = authorized_token(&context).await?;
+    let source = context.source().to_owned();
     let query = query?;
-    let conditions = parse_conditions(&query, &filter)?;
+    let conditions = parse_conditions(&context, &query)?;
     if conditions.tests_body() {
         auth::authorize_bodies(&context, &token, &source).await?;
     }
@@ -55,31 +54,29 @@ pub(super) async fn list(
 
     let next = page
         .next_cursor
-        .map(|sequence| next_link(&path.source, "events", &query, sequence));
+        .map(|sequence| next_link(context.source(), "events", &query, sequence));
     let items = page
         .events
         .into_iter()
         .map(|listed| summary(listed, &locations))
         .collect();
     let page = Page { items, next };
-    large_json(&context, &token, &SearchPage { page, hints }).map(DocumentedAs::new)
+    large_json(&context, &token, &SearchPage { page, hints })
 }
 
 /// Exports one page of events. Each page is a complete export of its own, and has a
 /// `Content-Length`.
 pub(super) async fn export(
     context: RequestContext,
-    path: Path<SourcePath>,
     Query(query): Query<ListQuery>,
-    filter: FilterHeader,
-) -> Result<DocumentedAs<JsonLines>, RequestError> {
-    let token = authorized_token(&context, &path.source).await?;
-    auth::authorize_bodies(&context, &token, &path.source).await?;
+) -> Result<HttpResponse, RequestError> {
+    let token = authorized_token(&context).await?;
+    auth::authorize_bodies(&context, &token, context.source()).await?;
     let mut query = query?;
     query.order.get_or_insert(Order::OldestFirst);
-    let conditions = parse_conditions(&query, &filter)?;
+    let conditions = parse_conditions(&context, &query)?;
 
-    let page = read_export(&context, &token, &path.source, &query, conditions).await?;
+    let page = read_export(&context, &token, context.source(), &query, conditions).await?;
 
     let mut endings = LineEndings::default();
     let lines: Vec<_> = page
@@ -94,10 +91,10 @@ pub(super) async fn export(
     let mut response = HttpResponse::Ok();
     response.content_type(export::MEDIA_TYPE);
     if let Some(sequence) = page.next_cursor {
-        let next = next_link(&path.source, "export", &query, sequence);
+        let next = next_link(context.source(), "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
     }
-    Ok(DocumentedAs::new(response.body(download(length, chunks))))
+    Ok(response.body(download(length, chunks)))
 }
 
 /// Reads a page of an export as soon as there is memory for it. It holds no database connection
@@ -148,12 +145,12 @@ async fn measure(lines: Vec<OpenLine>) -> Result<usize, RequestError> {
 }
 
 fn parse_conditions(
+    context: &RequestContext,
     query: &ListQuery,
-    header: &FilterHeader,
 ) -> Result<Arc<ContentConditions>, RequestError> {
     let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
     Ok(Arc::new(ContentConditions {
-        filter: header.compile(query.filter.as_deref())?,
+        filter: context.filter(query.filter.as_deref())?,
         search,
     }))
 }
@@ -214,11 +211,10 @@ fn summary(listed: ListedEvent, locations: &Locations) -> EventSummary {
 /// Counts the stored events after a sequence.
 pub(super) async fn count(
     context: RequestContext,
-    path: Path<SourcePath>,
     Query(query): Query<CountQuery>,
 ) -> Result<Json<EventCount>, RequestError> {
-    authorized_token(&context, &path.source).await?;
-    let source = path.source.clone();
+    authorized_token(&context).await?;
+    let source = context.source().to_owned();
     let after = query?.since.unwrap_or(0);
 
     let database = &context.service.database;
@@ -229,20 +225,17 @@ pub(super) async fn count(
 }
 
 /// Shows an event with its deliveries and its duplicates.
-pub(super) async fn show(
-    context: RequestContext,
-    path: Path<EventPath>,
-) -> Result<DocumentedAs<Json<EventDetail<'static>>>, RequestError> {
-    let token = authorized_token(&context, &path.source).await?;
-    auth::authorize_bodies(&context, &token, &path.source).await?;
-    let source = path.source.clone();
-    let sequence = path.sequence()?;
+pub(super) async fn show(context: RequestContext) -> Result<HttpResponse, RequestError> {
+    let token = authorized_token(&context).await?;
+    auth::authorize_bodies(&context, &token, context.source()).await?;
+    let source = context.source().to_owned();
+    let sequence = context.sequence()?;
 
     let database = &context.service.database;
     let reading =
         database.read(async move |connection| read_detail(&connection, &source, sequence).await);
     let Some(mut detail) = reading.await? else {
-        return Err(not_found_reason(&context, &path).await?);
+        return Err(not_found_reason(&context).await?);
     };
 
     if token.reads_credentials
@@ -256,7 +249,7 @@ pub(super) async fn show(
         deliveries: detail.deliveries,
         duplicates: detail.duplicates,
     };
-    large_json(&context, &token, &detail).map(DocumentedAs::new)
+    large_json(&context, &token, &detail)
 }
 
 /// What the database has about one event.
@@ -287,25 +280,22 @@ async fn read_detail(
 }
 
 /// Sends the body of an event as an attachment.
-pub(super) async fn body(
-    context: RequestContext,
-    path: Path<EventPath>,
-) -> Result<DocumentedAs<Download>, RequestError> {
-    let token = authorized_token(&context, &path.source).await?;
-    auth::authorize_bodies(&context, &token, &path.source).await?;
-    let source = path.source.clone();
-    let sequence = path.sequence()?;
+pub(super) async fn body(context: RequestContext) -> Result<HttpResponse, RequestError> {
+    let token = authorized_token(&context).await?;
+    auth::authorize_bodies(&context, &token, context.source()).await?;
+    let source = context.source().to_owned();
+    let sequence = context.sequence()?;
 
     let disposition = format!("attachment; filename=\"{source}-{sequence}\"");
     let Some(body) = load_body(&context, &token, source, sequence).await? else {
-        return Err(not_found_reason(&context, &path).await?);
+        return Err(not_found_reason(&context).await?);
     };
 
     let response = HttpResponse::Ok()
         .content_type(OCTET_STREAM)
         .insert_header((header::CONTENT_DISPOSITION, disposition))
         .body(download(body.len(), body_memory::chunks(body)));
-    Ok(DocumentedAs::new(response))
+    Ok(response)
 }
 
 /// Loads a body as soon as there is memory for it. None if the event is missing or erased.
@@ -339,12 +329,9 @@ async fn load_body(
 }
 
 /// Finds out whether an event that was not found is erased or unknown.
-async fn not_found_reason(
-    context: &RequestContext,
-    path: &EventPath,
-) -> Result<RequestError, RequestError> {
-    let source = path.source.clone();
-    let sequence = path.sequence()?;
+async fn not_found_reason(context: &RequestContext) -> Result<RequestError, RequestError> {
+    let source = context.source().to_owned();
+    let sequence = context.sequence()?;
 
     let database = &context.service.database;
     let is_erased = database
@@ -365,7 +352,8 @@ fn download(length: usize, chunks: impl Iterator<Item = Bytes>) -> impl MessageB
 }
 
 /// Returns the token if the source is configured or has had events, and the token may read it.
-async fn authorized_token(context: &RequestContext, source: &str) -> Result<Token, RequestError> {
+async fn authorized_token(context: &RequestContext) -> Result<Token, RequestError> {
+    let source = context.source();
     let is_configured = context.service.hub.find(source).await?.is_some();
     let authorization = auth::authorize(context, &[source.to_owned()], RequestKind::Other).await;
     if is_configured {

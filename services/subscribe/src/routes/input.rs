@@ -1,5 +1,4 @@
-//! The arguments of handlers. Each type reads a part of the request and describes that part in the
-//! OpenAPI document.
+//! The arguments of handlers: the request with the state of the service, and the query.
 
 use super::AppState;
 use crate::cursor::CursorError;
@@ -9,40 +8,13 @@ use actix_web::http::header::{HeaderName, HeaderValue};
 use actix_web::{FromRequest, HttpRequest, web};
 use hooks_core::FieldError;
 use hooks_filter::Filter;
-use serde::Deserialize;
+use hooks_server::routes::read_query;
 use serde::de::DeserializeOwned;
 use std::convert::Infallible;
 use std::future::{Ready, ready};
-use utoipa::openapi::Required;
-use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
-use utoipa::{IntoParams, PartialSchema as _};
 
 pub const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 pub const WHERE: HeaderName = HeaderName::from_static("x-hooks-where");
-
-/// An argument of a handler, or the tuple of all its arguments.
-pub trait Input: FromRequest {
-    /// Describes the parameters that it reads, for the OpenAPI document.
-    fn parameters() -> Vec<Parameter> {
-        Vec::new()
-    }
-}
-
-/// Implements [`Input`] for the whole argument list of a handler.
-macro_rules! input_tuple {
-    ($($argument:ident),+) => {
-        impl<$($argument: Input + 'static),+> Input for ($($argument,)+) {
-            fn parameters() -> Vec<Parameter> {
-                [$($argument::parameters()),+].concat()
-            }
-        }
-    };
-}
-
-input_tuple!(A, B);
-input_tuple!(A, B, C);
-input_tuple!(A, B, C, D);
-input_tuple!(A, B, C, D, E);
 
 /// The request and the state of the service.
 pub struct RequestContext {
@@ -63,138 +35,37 @@ impl FromRequest for RequestContext {
     }
 }
 
-impl Input for RequestContext {}
+impl RequestContext {
+    /// The path parameter `source`.
+    pub fn source(&self) -> &str {
+        self.request.match_info().query("source")
+    }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
-pub struct SourcePath {
-    /// The source's name
-    pub source: String,
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
-pub struct EventPath {
-    /// The source's name
-    pub source: String,
-    /// The event's sequence
-    #[param(value_type = i64, minimum = 1)]
-    sequence: String,
-}
-
-impl EventPath {
-    /// Parses the sequence. It is extracted as text, so that an invalid sequence gets the same
-    /// response as an unknown event.
+    /// The path parameter `sequence`. An invalid one gets the same response as an unknown event.
     pub fn sequence(&self) -> Result<i64, RequestError> {
-        match self.sequence.parse() {
+        match self.request.match_info().query("sequence").parse() {
             Ok(sequence) if sequence > 0 => Ok(sequence),
             _ => Err(RequestError::UnknownEvent),
         }
     }
-}
 
-impl<T: DeserializeOwned + IntoParams> Input for web::Path<T> {
-    fn parameters() -> Vec<Parameter> {
-        T::into_params(|| Some(ParameterIn::Path))
-    }
-}
-
-/// The parsed query string, or its error. Extraction never fails, because the handler must check
-/// the token before it reports an invalid query (stream.md, "Access").
-pub struct Query<T>(pub Result<T, FieldError>);
-
-impl<T: DeserializeOwned> Query<T> {
-    fn parse(text: &str) -> Self {
-        let form = serde_html_form::Deserializer::from_bytes(text.as_bytes());
-        let parsed = serde_path_to_error::deserialize(form);
-
-        // The error can quote the name of an unknown parameter, and must stay on one line.
-        let printable = |text: String| text.replace(char::is_control, "");
-        Self(parsed.map_err(|error| {
-            FieldError::new(
-                printable(error.path().to_string()),
-                printable(error.inner().to_string()),
-            )
-        }))
-    }
-}
-
-impl<T: DeserializeOwned> FromRequest for Query<T> {
-    type Error = Infallible;
-    type Future = Ready<Result<Self, Infallible>>;
-
-    fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        ready(Ok(Self::parse(request.query_string())))
-    }
-}
-
-impl<T: DeserializeOwned + IntoParams> Input for Query<T> {
-    fn parameters() -> Vec<Parameter> {
-        T::into_params(|| Some(ParameterIn::Query))
-    }
-}
-
-/// Defines the type of an optional header.
-macro_rules! header {
-    ($name:ident, $header:expr, $spelling:literal, $description:literal) => {
-        #[doc = concat!("The header `", $spelling, "`.")]
-        pub struct $name(Option<HeaderValue>);
-
-        impl FromRequest for $name {
-            type Error = Infallible;
-            type Future = Ready<Result<Self, Infallible>>;
-
-            fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-                ready(Ok(Self(request.headers().get($header).cloned())))
-            }
-        }
-
-        impl Input for $name {
-            fn parameters() -> Vec<Parameter> {
-                let header = ParameterBuilder::new()
-                    .name($spelling)
-                    .parameter_in(ParameterIn::Header)
-                    .required(Required::False)
-                    .description(Some($description))
-                    .schema(Some(String::schema()));
-                vec![header.build()]
-            }
-        }
-    };
-}
-
-header!(
-    LastEventId,
-    LAST_EVENT_ID,
-    "Last-Event-ID",
-    "The `id` of the last message that arrived"
-);
-header!(
-    FilterHeader,
-    WHERE,
-    "X-Hooks-Where",
-    "`where`, if it is too long for the URL"
-);
-
-impl LastEventId {
-    /// Returns the header's value, if the request has one.
+    /// The header `Last-Event-ID`, if the request has one.
     ///
     /// # Errors
     /// The value is not ASCII.
-    pub fn text(&self) -> Result<Option<&str>, CursorError> {
-        let text = self.0.as_ref().map(HeaderValue::to_str).transpose();
+    pub fn last_event_id(&self) -> Result<Option<&str>, CursorError> {
+        let header = self.request.headers().get(LAST_EVENT_ID);
+        let text = header.map(HeaderValue::to_str).transpose();
         // The error normally quotes the value, but this value is unreadable, so it quotes U+FFFD.
         text.map_err(|_| CursorError::LastEventId("\u{fffd}".to_owned()))
     }
-}
 
-impl FilterHeader {
-    /// Compiles the request's filter. A filter in the query takes precedence over this header.
-    pub fn compile(&self, in_query: Option<&str>) -> Result<Option<Filter>, RequestError> {
+    /// Compiles the request's filter. A filter in the query takes precedence over the header.
+    pub fn filter(&self, in_query: Option<&str>) -> Result<Option<Filter>, RequestError> {
         if let Some(text) = in_query {
             return Ok(Some(Filter::read(text)?));
         }
-        let Some(header) = &self.0 else {
+        let Some(header) = self.request.headers().get(WHERE) else {
             return Ok(None);
         };
 
@@ -206,13 +77,26 @@ impl FilterHeader {
     }
 }
 
+/// The parsed query string, or its error. Extraction never fails, because the handler must check
+/// the token before it reports an invalid query (stream.md, "Access").
+pub struct Query<T>(pub Result<T, FieldError>);
+
+impl<T: DeserializeOwned> FromRequest for Query<T> {
+    type Error = Infallible;
+    type Future = Ready<Result<Self, Infallible>>;
+
+    fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
+        ready(Ok(Self(read_query(request.query_string()))))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use hooks_subscribe_api::ListQuery;
 
     fn parse(text: &str) -> Result<ListQuery, String> {
-        Query::parse(text).0.map_err(|error| error.to_string())
+        read_query(text).map_err(|error| error.to_string())
     }
 
     fn next(text: &str) -> String {

@@ -1,11 +1,9 @@
-//! The public routes. Their parameters and responses in the OpenAPI document come from the
-//! signatures of the handlers.
+//! The public routes, and the table that describes them for the OpenAPI document.
 
 mod auth;
 mod cors;
 mod events;
 mod input;
-mod output;
 mod reports;
 mod request_id;
 mod stream;
@@ -22,15 +20,18 @@ use crate::store::Database;
 use crate::watchers::TokenUse;
 use actix_web::{Handler, HttpResponse, Responder, web};
 use hooks_core::Clock;
+use hooks_core::api::SearchPage;
 use hooks_server::body_memory::DownloadMemory;
+use hooks_server::admission::EVENT_STREAM;
+use hooks_server::routes::Operation;
 use hooks_subscribe_api::config::SubscribeSettings;
-use input::Input;
-use output::{Output, Schemas};
+use hooks_subscribe_api::{EventCount, EventDetail, EventSummary, SourceList, export};
+use input::{Query, RequestContext};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
-use utoipa::PartialSchema as _;
-use utoipa::openapi::path::{Operation, OperationBuilder};
-use utoipa::openapi::{Content, ResponseBuilder};
+use utoipa::{IntoParams, ToSchema};
 
 /// Shared state of the routes.
 #[derive(Debug)]
@@ -50,51 +51,65 @@ pub struct AppState {
 /// The routes that the OpenAPI document describes.
 pub fn table() -> [Route; 7] {
     [
-        Route::get("/subscribe", stream::subscribe_several, "streamSources").about(
-            "Stream the events of several sources, or list the sources",
-            "The `event` of each message is its source, and the `id` has a cursor for each source, \
-             such as `a:123,b:7`. Without `source`, the response is the list of the sources that \
-             the token can read.",
-        ),
-        Route::get("/subscribe/{source}", stream::subscribe, "streamEvents").about(
-            "Stream the events of a source",
-            "An endless stream of server-sent events: first what is stored after the cursor, then \
-             new events as they arrive. The `data` of each message is an `Event`, its `id` the \
-             event's sequence. The initial backfill skips stale events.",
-        ),
-        Route::get("/subscribe/{source}/count", events::count, "countEvents").about(
-            "Count the stored events after a sequence",
-            "Subtracting sequences would also count the numbers that a restore or a failover has \
-             skipped.",
-        ),
-        Route::get("/subscribe/{source}/events", events::list, "listEvents").about(
-            "List stored events, newest first",
-            "One request searches at most thirty days, so a page can be empty and still have a \
-             `next`.",
-        ),
-        Route::get("/subscribe/{source}/export", events::export, "exportEvents").about(
-            "Export stored events as JSON lines, oldest first",
-            "Each line has the headers and the exact body of an event. A response has one page, \
-             which can be empty. The header `Link` names the next one.",
-        ),
-        Route::get(
-            "/subscribe/{source}/events/{sequence}",
-            events::show,
-            "getEvent",
-        )
-        .about(
-            "Show an event, its deliveries and its duplicates",
-            "The event has the same members as its message in the stream.",
-        ),
-        Route::get(
-            "/subscribe/{source}/events/{sequence}/body",
-            events::body,
-            "getEventBody",
-        )
-        .about(
-            "Download the body of an event, byte for byte",
-            "The body is untrusted, so it is an attachment that browsers do not interpret.",
-        ),
+        Route::with_query("/subscribe", stream::subscribe_several)
+            .streams()
+            .json::<SourceList>()
+            .about(
+                "streamSources",
+                "Stream the events of several sources, or list the sources",
+                "The `event` of each message is its source, and the `id` has a cursor for each \
+                 source, such as `a:123,b:7`. Without `source`, the response is the list of the \
+                 sources that the token can read.",
+            ),
+        Route::with_query("/subscribe/{source}", stream::subscribe)
+            .streams()
+            .about(
+                "streamEvents",
+                "Stream the events of a source",
+                "An endless stream of server-sent events: first what is stored after the cursor, \
+                 then new events as they arrive. The `data` of each message is an `Event`, its \
+                 `id` the event's sequence. The initial backfill skips stale events.",
+            ),
+        Route::with_query("/subscribe/{source}/count", events::count)
+            .json::<EventCount>()
+            .about(
+                "countEvents",
+                "Count the stored events after a sequence",
+                "Subtracting sequences would also count the numbers that a restore or a failover \
+                 has skipped.",
+            ),
+        Route::with_query("/subscribe/{source}/events", events::list)
+            .filters()
+            .json::<SearchPage<EventSummary>>()
+            .about(
+                "listEvents",
+                "List stored events, newest first",
+                "One request searches at most thirty days, so a page can be empty and still have \
+                 a `next`.",
+            ),
+        Route::with_query("/subscribe/{source}/export", events::export)
+            .filters()
+            .media(export::MEDIA_TYPE)
+            .about(
+                "exportEvents",
+                "Export stored events as JSON lines, oldest first",
+                "Each line has the headers and the exact body of an event. A response has one \
+                 page, which can be empty. The header `Link` names the next one.",
+            ),
+        Route::new("/subscribe/{source}/events/{sequence}", events::show)
+            .json::<EventDetail<'_>>()
+            .about(
+                "getEvent",
+                "Show an event, its deliveries and its duplicates",
+                "The event has the same members as its message in the stream.",
+            ),
+        Route::new("/subscribe/{source}/events/{sequence}/body", events::body)
+            .media(events::OCTET_STREAM)
+            .about(
+                "getEventBody",
+                "Download the body of an event, byte for byte",
+                "The body is untrusted, so it is an attachment that browsers do not interpret.",
+            ),
     ]
 }
 
@@ -102,43 +117,78 @@ pub fn table() -> [Route; 7] {
 pub struct Route {
     pub path: &'static str,
     pub operation: Operation,
-    /// The schemas that the operation refers to.
-    pub schemas: Schemas,
     handler: actix_web::Route,
 }
 
 impl Route {
-    fn get<H, I, O>(path: &'static str, handler: H, operation_id: &str) -> Self
+    /// A route without a query.
+    fn new<H>(path: &'static str, handler: H) -> Self
     where
-        H: Handler<I, Output = Result<O, RequestError>>,
-        I: Input + 'static,
-        O: Output + Responder + 'static,
+        H: Handler<(RequestContext,), Output: Responder>,
     {
-        let mut schemas = Schemas::new();
-        let success = O::describe(ResponseBuilder::new().description("Success"), &mut schemas);
-        let error = ResponseBuilder::new()
-            .description("One line that says why")
-            .content("text/plain", Content::new(Some(String::schema())));
+        Self::at(path, web::get().to(handler))
+    }
 
-        let operation = OperationBuilder::new()
-            .tag("events")
-            .operation_id(Some(operation_id))
-            .parameters(Some(I::parameters()))
-            .response("200", success)
-            .response("default", error);
+    /// A route whose query parameters are described by the type that its handler reads.
+    fn with_query<H, Q>(path: &'static str, handler: H) -> Self
+    where
+        H: Handler<(RequestContext, Query<Q>), Output: Responder>,
+        Q: DeserializeOwned + IntoParams + 'static,
+    {
+        let mut route = Self::at(path, web::get().to(handler));
+        route.operation.add_query::<Q>();
+        route
+    }
+
+    fn at(path: &'static str, handler: actix_web::Route) -> Self {
+        let mut operation = Operation::default();
+        if path.contains("{source}") {
+            let schema = json!({"type": "string"});
+            operation.add_path_parameter("source", "The source's name", schema);
+        }
+        if path.contains("{sequence}") {
+            let schema = json!({"type": "integer", "format": "int64", "minimum": 1});
+            operation.add_path_parameter("sequence", "The event's sequence", schema);
+        }
 
         Self {
             path,
-            operation: operation.build(),
-            schemas,
-            handler: web::get().to(handler),
+            operation,
+            handler,
         }
     }
 
-    fn about(mut self, summary: &str, description: &str) -> Self {
-        self.operation.summary = Some(summary.to_owned());
-        self.operation.description = Some(description.to_owned());
+    fn about(mut self, id: &'static str, summary: &'static str, details: &'static str) -> Self {
+        self.operation.id = id;
+        self.operation.summary = summary;
+        self.operation.details = Some(details);
         self
+    }
+
+    fn json<T: ToSchema>(mut self) -> Self {
+        self.operation.add_json::<T>();
+        self
+    }
+
+    fn media(mut self, media_type: &str) -> Self {
+        self.operation.add_media(media_type);
+        self
+    }
+
+    /// Marks a route that takes a filter in a header.
+    fn filters(mut self) -> Self {
+        self.operation
+            .add_header("X-Hooks-Where", "`where`, if it is too long for the URL");
+        self
+    }
+
+    /// Marks a stream, which clients can resume and filter.
+    fn streams(mut self) -> Self {
+        self.operation
+            .add_response(EVENT_STREAM, json!({"type": "string"}));
+        self.operation
+            .add_header("Last-Event-ID", "The `id` of the last message that arrived");
+        self.filters()
     }
 }
 

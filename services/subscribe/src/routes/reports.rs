@@ -2,11 +2,11 @@
 //! This is the only route that reads a request body (ADR 59).
 
 use super::auth;
-use super::input::{RequestContext, SourcePath};
+use super::input::RequestContext;
 use crate::error::RequestError;
 use crate::store;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use actix_web::web::{Path, Payload};
+use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 use hooks_core::FieldError;
 use hooks_server::admission::RequestKind;
@@ -95,11 +95,10 @@ pub(super) fn forward_target(request: &HttpRequest) -> Result<Option<String>, Fi
 
 pub(super) async fn record(
     context: RequestContext,
-    path: Path<SourcePath>,
     body: Payload,
 ) -> Result<HttpResponse, RequestError> {
     let service = &context.service;
-    let source = path.into_inner().source;
+    let source = context.source().to_owned();
     let token =
         auth::authorize(&context, std::slice::from_ref(&source), RequestKind::Other).await?;
     service.reports.count(token.client_id)?;

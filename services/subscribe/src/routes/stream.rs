@@ -1,8 +1,7 @@
 //! `GET /subscribe/{source}` and `GET /subscribe?source=a&source=b`: the event stream of one or
 //! several sources.
 
-use super::input::{FilterHeader, LastEventId, Query, RequestContext, SourcePath};
-use super::output::{DocumentedAs, EventStream};
+use super::input::{Query, RequestContext};
 use super::{AppState, auth, reports};
 use crate::backfill::FreshnessWindow;
 use crate::cursor::{StartPosition, excerpt};
@@ -13,7 +12,7 @@ use crate::merge::merge;
 use crate::registry::OpenStream;
 use crate::socket::StreamSocket;
 use actix_web::http::header::{self, HeaderName};
-use actix_web::web::{Json, Path};
+use actix_web::web::Json;
 use actix_web::{Either, HttpResponse};
 use bytes::Bytes;
 use futures_util::stream::{self, Stream, StreamExt as _};
@@ -44,17 +43,12 @@ pub struct WaitingStreams {
 /// Streams the events of one source.
 pub(super) async fn subscribe(
     context: RequestContext,
-    path: Path<SourcePath>,
     Query(query): Query<StreamQuery>,
-    last_event_id: LastEventId,
-    filter: FilterHeader,
-) -> Result<DocumentedAs<EventStream>, RequestError> {
+) -> Result<HttpResponse, RequestError> {
     let request = StreamRequest {
-        sources: vec![path.into_inner().source],
+        sources: vec![context.source().to_owned()],
         is_merged: false,
         query,
-        last_event_id,
-        filter,
     };
     respond(&context, &request).await
 }
@@ -63,9 +57,7 @@ pub(super) async fn subscribe(
 pub(super) async fn subscribe_several(
     context: RequestContext,
     Query(query): Query<MultiStreamQuery>,
-    last_event_id: LastEventId,
-    filter: FilterHeader,
-) -> Result<Either<DocumentedAs<EventStream>, Json<SourceList>>, RequestError> {
+) -> Result<Either<HttpResponse, Json<SourceList>>, RequestError> {
     let query = match query {
         Ok(query) if !query.sources.is_empty() && !query.removed => query,
         other => {
@@ -82,8 +74,6 @@ pub(super) async fn subscribe_several(
             filter: query.filter,
             notices: query.notices,
         }),
-        last_event_id,
-        filter,
     };
     respond(&context, &request).await.map(Either::Left)
 }
@@ -120,15 +110,15 @@ struct StreamRequest {
     /// exactly one source.
     is_merged: bool,
     query: Result<StreamQuery, FieldError>,
-    last_event_id: LastEventId,
-    filter: FilterHeader,
 }
 
 impl StreamRequest {
     /// Parses where the stream of each source starts.
-    fn start_positions(&self, since: Option<&str>) -> Result<Vec<StartPosition>, RequestError> {
-        let last_event_id = self.last_event_id.text()?;
-
+    fn start_positions(
+        &self,
+        since: Option<&str>,
+        last_event_id: Option<&str>,
+    ) -> Result<Vec<StartPosition>, RequestError> {
         if self.is_merged {
             Ok(StartPosition::parse_several(
                 &self.sources,
@@ -149,7 +139,7 @@ impl StreamRequest {
 async fn respond(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<DocumentedAs<EventStream>, RequestError> {
+) -> Result<HttpResponse, RequestError> {
     let service = &context.service;
     let deadline = Instant::now() + service.waiting_streams.max_wait;
 
@@ -193,7 +183,7 @@ async fn respond(
 async fn open_later(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<DocumentedAs<EventStream>, RequestError> {
+) -> Result<HttpResponse, RequestError> {
     let service = &context.service;
     let mut pause = ReconnectBackoff::default();
     loop {
@@ -211,7 +201,7 @@ async fn open_later(
 async fn open(
     context: &RequestContext,
     request: &StreamRequest,
-) -> Result<DocumentedAs<EventStream>, RequestError> {
+) -> Result<HttpResponse, RequestError> {
     if request.is_merged {
         // Only clients with a token learn which sources exist.
         auth::valid_token(context, RequestKind::Stream).await?;
@@ -228,8 +218,8 @@ async fn open(
     }
 
     let query = request.query.clone()?;
-    let starts = request.start_positions(query.since.as_deref())?;
-    let filter = request.filter.compile(query.filter.as_deref())?;
+    let starts = request.start_positions(query.since.as_deref(), context.last_event_id()?)?;
+    let filter = context.filter(query.filter.as_deref())?;
     // Without notices, the client's cursor would stay at the last event that matches.
     let notices = query.notices || filter.is_some();
     let forward_target = reports::forward_target(&context.request)?.filter(|_| !request.is_merged);
@@ -271,7 +261,7 @@ async fn open(
     let only_stream = stream::iter(listeners).flat_map(Listener::into_stream);
     let mut response = response(service, only_stream);
     if forward_target.is_some() {
-        service.reports.request_reports(response.0.headers_mut());
+        service.reports.request_reports(response.headers_mut());
     }
     Ok(response)
 }
@@ -291,14 +281,13 @@ async fn find_feed(
 fn response(
     service: &AppState,
     stream: impl Stream<Item = Result<Bytes, Infallible>> + 'static,
-) -> DocumentedAs<EventStream> {
-    let response = HttpResponse::Ok()
+) -> HttpResponse {
+    HttpResponse::Ok()
         .insert_header((header::CONTENT_TYPE, EVENT_STREAM))
         .insert_header((header::CACHE_CONTROL, "no-cache, no-transform"))
         .insert_header((ACCEL_BUFFERING, "no"))
         .insert_header((KEEPALIVE, format_seconds(service.settings.keepalive)))
-        .streaming(stream);
-    DocumentedAs::new(response)
+        .streaming(stream)
 }
 
 /// Sends `comment` and cuts the connection.

@@ -40,6 +40,8 @@ async fn responses_have_the_documented_members() {
     let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("JSON");
 
     let list = relay.get("/subscribe/render/events").await.json();
+    let count = relay.get("/subscribe/render/count").await.json();
+    let sources = relay.get("/subscribe").await.json();
     let mut event = relay.get("/subscribe/render/events/1").await.json();
 
     // `EventDetail` is an `Event` with further members.
@@ -55,6 +57,8 @@ async fn responses_have_the_documented_members() {
         ("EventSummaryPage", &list),
         ("EventSummary", &list["items"][0]),
         ("Event", &event),
+        ("EventCount", &count),
+        ("SourceList", &sources),
     ] {
         let schema = &document["components"]["schemas"][name];
         let described = member_names(&schema["properties"], name);

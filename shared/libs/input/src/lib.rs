@@ -4,9 +4,11 @@
 pub mod body;
 pub mod duration;
 mod error;
+pub mod json;
 pub mod key_format;
 pub mod media_type;
 pub mod secret_file;
+pub mod settings;
 pub mod size;
 pub mod url;
 pub mod variables;

@@ -16,6 +16,7 @@ mod capacity;
 mod connection;
 mod malformed;
 pub mod quota;
+pub mod routes;
 mod sandbox;
 mod tap;
 

@@ -10,7 +10,7 @@ const ROUTE_TABLE = new URL("../../../../services/inspector/src/routes.rs", impo
 
 /** The paths of the route table to which a page posts. */
 export function formRoutes() {
-  const rows = readFileSync(ROUTE_TABLE, "utf8").matchAll(/route!\(\s*Post "([^"]+)"/g);
+  const rows = readFileSync(ROUTE_TABLE, "utf8").matchAll(/route!\(\s*POST "([^"]+)"/g);
   return [...rows].map(([, path]) => path).filter((path) => !path.startsWith("/api/"));
 }
 
