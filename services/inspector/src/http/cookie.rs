@@ -2,6 +2,7 @@
 //! `hooks_`, which this module adds and strips. Browsers can send these cookies to ingest too, and
 //! the prefix tells ingest not to store them with an event.
 
+use actix_web::cookie::{Cookie, SameSite};
 use hooks_ingest_api::cookies::PREFIX;
 use std::collections::HashMap;
 
@@ -11,17 +12,21 @@ pub struct Cookies(#[debug(skip)] HashMap<String, String>);
 
 impl Cookies {
     /// Reads the `Cookie` headers. Of two cookies with the same name, the first counts.
+    ///
+    /// `HttpRequest::cookies` fails as a whole if any cookie is not UTF-8, so another application
+    /// on the same host could sign users out. It also percent-decodes names, which ingest does not.
     pub fn parse<'a>(headers: impl Iterator<Item = &'a [u8]>) -> Self {
-        let pairs = headers
-            .filter_map(|header| std::str::from_utf8(header).ok())
-            .flat_map(|text| text.split(';'))
-            .filter_map(|pair| pair.trim().strip_prefix(PREFIX)?.split_once('='));
+        let readable = headers
+            .flat_map(|header| header.split(|byte| *byte == b';'))
+            .filter_map(|pair| Cookie::parse(std::str::from_utf8(pair).ok()?).ok());
 
         let mut cookies = HashMap::new();
-        for (name, value) in pairs {
-            cookies
-                .entry(name.to_owned())
-                .or_insert_with(|| value.to_owned());
+        for cookie in readable {
+            if let Some(name) = cookie.name().strip_prefix(PREFIX) {
+                cookies
+                    .entry(name.to_owned())
+                    .or_insert_with(|| cookie.value().to_owned());
+            }
         }
         Self(cookies)
     }
@@ -38,8 +43,15 @@ impl Cookies {
 /// Builds a `Set-Cookie` header. JavaScript cannot read the cookie, and other sites cannot send it
 /// with a form. A `max_age` of 0 removes it.
 pub fn set_cookie(name: &str, value: &str, max_age: u64, is_secure: bool) -> String {
-    let secure = if is_secure { "; Secure" } else { "" };
-    format!("{PREFIX}{name}={value}; Path=/; Max-Age={max_age}; HttpOnly; SameSite=Lax{secure}")
+    let seconds = i64::try_from(max_age).unwrap_or(i64::MAX);
+    Cookie::build(format!("{PREFIX}{name}"), value)
+        .path("/")
+        .max_age(time::Duration::seconds(seconds))
+        .http_only(true)
+        .same_site(SameSite::Lax)
+        .secure(is_secure)
+        .finish()
+        .to_string()
 }
 
 /// Whether a header sets a cookie without the reserved prefix. No response may do that, because

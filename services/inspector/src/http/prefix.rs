@@ -6,6 +6,7 @@
 //! have to be passed to every link, and a forgotten link would break only behind a proxy.
 
 use super::response::{Body, Response};
+use actix_web::cookie::Cookie;
 
 /// The attributes whose values are paths.
 const ATTRIBUTES: [&str; 5] = ["href", "src", "action", "formaction", "data-live"];
@@ -19,7 +20,12 @@ pub fn add(prefix: &str, mut response: Response) -> Response {
     for (name, value) in &mut response.headers {
         match *name {
             "Location" if value.starts_with('/') => value.insert_str(0, prefix),
-            "Set-Cookie" => *value = value.replacen("; Path=/;", &format!("; Path={prefix};"), 1),
+            "Set-Cookie" => {
+                if let Ok(mut cookie) = Cookie::parse(value.clone()) {
+                    cookie.set_path(prefix);
+                    *value = cookie.to_string();
+                }
+            }
             _ => {}
         }
     }
@@ -60,6 +66,23 @@ pub fn in_html(prefix: &str, html: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn cookie_gets_the_prefix_and_keeps_its_other_attributes() {
+        let cookie = crate::http::set_cookie("session", "", 0, true);
+
+        let response = add(
+            "/hooks",
+            Response::empty(303).with_header("Set-Cookie", cookie),
+        );
+
+        assert_eq!(
+            response.header("Set-Cookie"),
+            Some("hooks_session=; HttpOnly; SameSite=Lax; Secure; Path=/hooks; Max-Age=0")
+        );
+    }
+
     #[test]
     fn only_links_get_the_prefix() {
         let html = concat!(
@@ -68,7 +91,7 @@ mod tests {
         );
 
         assert_eq!(
-            super::in_html("/hooks", html),
+            in_html("/hooks", html),
             html.replace("\"/events", "\"/hooks/events")
         );
     }

@@ -2,6 +2,7 @@
 
 use crate::support::sign_in::{exhaust_limits, sign_in_with, without_form_keys};
 use crate::support::test_app::{As, PASSWORD, RESET_PASSWORDS, TestApp};
+use hooks_testkit::http::exchange;
 use serde_json::json;
 
 #[tokio::test]
@@ -57,6 +58,32 @@ async fn session_cookie_is_restricted_to_this_site() {
             .is_some_and(|cookie| cookie.contains("Secure"))
     );
     assert!(behind_tls.header("strict-transport-security").is_some());
+}
+
+/// Cookies ignore ports, so browsers also send those of every other application on `localhost`.
+#[tokio::test]
+async fn malformed_cookie_of_another_application_signs_nobody_out() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let head = format!("GET /api/me HTTP/1.1\r\nHost: {}\r\n", app.address());
+
+    for foreign in [
+        &b"name=Ren\xe9"[..],
+        b"no_value",
+        b"=no_name",
+        b"",
+        b"a=%ff%",
+        b"a=\"open",
+        br#"settings={"a": [1, 2]}"#,
+        b"hooks%5Fsession=other",
+    ] {
+        let cookies = [foreign, ada.cookie.as_bytes(), foreign].join(&b"; "[..]);
+        let request = [head.as_bytes(), b"Cookie: ", &cookies, b"\r\n\r\n"].concat();
+
+        let response = exchange(app.address(), &request).await;
+
+        assert_eq!(response.status, 200, "{}", foreign.escape_ascii());
+    }
 }
 
 #[tokio::test]
