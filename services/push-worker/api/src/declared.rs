@@ -8,7 +8,7 @@ use crate::settings::{NewSubscription, sign_by_default};
 use hooks_core::config::{Config, SYSTEM_SOURCE, Source};
 use hooks_core::{ExposeSecret as _, FieldError};
 use hooks_input::secret_file;
-use hooks_input::variables::{Env, resolve};
+use hooks_input::variables::{self, Env};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
@@ -180,7 +180,7 @@ fn keep_if_literal((name, value): (String, Value)) -> Option<(String, Value)> {
 fn expand(raw_members: &Members, env: Env<'_>) -> Result<Members, FieldError> {
     let mut members = Members::new();
     for (name, value) in raw_members {
-        let value = resolve(value, env)
+        let value = variables::resolve(value, env)
             .map_err(|error| FieldError::new(format!("{name}{}", error.field), error.message))?;
         members.insert(name.clone(), value);
     }

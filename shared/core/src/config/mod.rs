@@ -317,3 +317,15 @@ pub fn parse<T: ReadConfig>(
         Err(ConfigError::with_lines(file, text, errors))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_snippet_is_rejected() {
+        let long = format!("a: {}", "x".repeat(MAX_SNIPPET_BYTES));
+        let error = parse_yaml(&long).unwrap_err();
+        assert!(error.message.contains("must not have more than"));
+    }
+}

@@ -240,7 +240,7 @@ impl Keyring {
     }
 
     /// A keyring for a process without keys. It can't encrypt, and fails to decrypt every value.
-    pub(super) fn empty() -> Self {
+    pub fn empty() -> Self {
         Self(Arc::default())
     }
 

@@ -5,8 +5,8 @@
 //! update would replace all healthy processes. The check passes as soon as one secret decrypts, so
 //! that a single damaged secret cannot stop the service. Once it has passed, it is never repeated.
 
-use super::sealed::{KEYS_VARIABLE, Keyring, OpenError, SecretLocation};
 use crate::config::Config;
+use crate::secrets::sealed::{KEYS_VARIABLE, Keyring, OpenError, SecretLocation};
 use crate::service::ServiceRuntime;
 use crate::sources::{SecretBinding, SecretField};
 use crate::{FieldError, Secret};

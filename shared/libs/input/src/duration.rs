@@ -51,6 +51,7 @@ pub struct ExactDuration {
 }
 
 impl ExactDuration {
+    /// Whether the unit is `m`.
     pub fn is_in_minutes(self) -> bool {
         self.unit.millis == Unit::MINUTE.millis
     }

@@ -4,10 +4,12 @@
 use crate::FieldError;
 use serde_json::{Map, Value};
 
-/// Why a text is not valid YAML. Lines count from 1.
+/// Why a text is not valid YAML.
 #[derive(Debug)]
 pub struct YamlError {
+    /// The line, counted from 1, if it is known.
     pub line: Option<usize>,
+    /// The key and the cause.
     pub error: FieldError,
 }
 
@@ -207,14 +209,6 @@ sources:
         }
 
         assert!(parse(&"- [{a: 1}]\n".repeat(MAX_OPEN_BRACKETS + 1)).is_ok());
-
-        let long = format!("a: {}", "x".repeat(hooks_core::config::MAX_SNIPPET_BYTES));
-        assert!(
-            hooks_core::config::parse_yaml(&long)
-                .unwrap_err()
-                .message
-                .contains("must not have more than")
-        );
     }
 
     #[test]
