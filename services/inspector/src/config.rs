@@ -1,10 +1,10 @@
 //! The settings in hooks.yaml that the inspector reads.
 
+use hooks_core::config::retention_key;
 use hooks_core::config::{Config, ConfigTable, ReadConfig};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::{DeliverySettings, TimeLimits};
-use hooks_push_api::retention;
 use parking_lot::RwLock;
 use std::sync::Arc;
 
@@ -43,6 +43,6 @@ impl ServiceConfig for InspectorConfig {
     }
 
     fn retention_settings(&self) -> RetentionSettings {
-        vec![(retention::AUDIT, self.inspector.audit_retention.clone())]
+        vec![(retention_key::AUDIT, self.inspector.audit_retention.clone())]
     }
 }

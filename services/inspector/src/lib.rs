@@ -54,15 +54,15 @@ pub fn statements() -> Vec<Sql> {
     ];
     let shared = [
         http::idempotency::STATEMENTS,
-        hooks_inspector_api::store::audit::STATEMENTS,
-        hooks_inspector_api::store::captured::STATEMENTS,
-        hooks_inspector_api::store::recovery::STATEMENTS,
-        hooks_inspector_api::store::restore::STATEMENTS,
-        hooks_subscribe_api::duplicates::STATEMENTS,
-        hooks_subscribe_api::revision::STATEMENTS,
+        hooks_inspector_domain::store::audit::STATEMENTS,
+        hooks_inspector_domain::store::captured::STATEMENTS,
+        hooks_inspector_domain::store::recovery::STATEMENTS,
+        hooks_inspector_domain::store::restore::STATEMENTS,
+        hooks_core::db::duplicates::STATEMENTS,
+        hooks_core::db::revision::STATEMENTS,
         hooks_core::db::stored_body::STATEMENTS,
-        hooks_subscribe_api::event_days::STATEMENTS,
-        hooks_ingest_api::store_problems::STATEMENTS,
+        hooks_core::db::event_days::STATEMENTS,
+        hooks_inspector_domain::store::store_problems::STATEMENTS,
     ];
 
     [features.concat(), shared.concat()].concat()

@@ -1,6 +1,7 @@
 //! The keys of hooks.yaml that the push-worker and maintenance read.
 
 use hooks_core::Secret;
+use hooks_core::config::retention_key;
 use hooks_core::config::{Config, ConfigTable, ReadConfig, RetentionSetting};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_push_api::config::PushSettings;
@@ -42,8 +43,11 @@ impl ServiceConfig for PushConfig {
 
     fn retention_settings(&self) -> RetentionSettings {
         vec![
-            (retention::BACKLOG_LIMIT, self.push.backlog_limit.clone()),
-            (retention::HISTORY, self.push.history.clone()),
+            (
+                retention_key::BACKLOG_LIMIT,
+                self.push.backlog_limit.clone(),
+            ),
+            (retention_key::HISTORY, self.push.history.clone()),
         ]
     }
 }

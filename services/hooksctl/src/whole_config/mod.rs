@@ -4,11 +4,11 @@
 mod tests;
 
 use hooks_core::FieldError;
+use hooks_core::config::retention_key;
 use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
 use hooks_ingest_api::config::IngestSettings;
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::PushSettings;
-use hooks_push_api::retention;
 use hooks_subscribe_api::config::SubscribeSettings;
 use sha2::{Digest, Sha256};
 
@@ -50,9 +50,9 @@ impl WholeConfig {
     pub fn ambiguous_periods(&self) -> Vec<FieldError> {
         let settings = [
             (Retention::KEY, &self.retention),
-            (retention::HISTORY, &self.push.history),
-            (retention::BACKLOG_LIMIT, &self.push.backlog_limit),
-            (retention::AUDIT, &self.inspector.audit_retention),
+            (retention_key::HISTORY, &self.push.history),
+            (retention_key::BACKLOG_LIMIT, &self.push.backlog_limit),
+            (retention_key::AUDIT, &self.inspector.audit_retention),
         ];
         let mut errors: Vec<FieldError> = settings
             .into_iter()

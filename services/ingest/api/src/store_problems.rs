@@ -1,12 +1,6 @@
 //! Why ingest cannot store events, for the overview and `hooksctl doctor`.
 
 use hooks_core::text_enum;
-use hooks_postgres::Connection;
-use hooks_postgres::query;
-
-hooks_postgres::statements! {
-    PROBLEMS = "select problem from hooks_relay.store_problems order by problem";
-}
 
 text_enum! {
     /// Why ingest cannot store events.
@@ -100,17 +94,4 @@ impl StoreProblem {
 
         format!("{remedy} Do not restart ingest: it holds webhooks in memory.")
     }
-}
-
-/// Reads the problems that ingest processes report now. A process that cannot connect reports
-/// nothing.
-///
-/// # Errors
-/// If the database cannot be read.
-pub async fn store_problems(
-    connection: &Connection,
-) -> Result<Vec<StoreProblem>, tokio_postgres::Error> {
-    let rows = connection.rows(query!(PROBLEMS)).await?;
-    let names = rows.iter().map(|row| row.get("problem"));
-    Ok(names.map(StoreProblem::from_name).collect())
 }

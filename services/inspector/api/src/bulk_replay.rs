@@ -6,7 +6,6 @@ use crate::quantity::grouped;
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_push_api::SubscriptionState;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -149,7 +148,8 @@ impl SubscriptionBatch {
 }
 
 /// What a subscription has to send before it gets the next batch.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct BusySubscription {
     /// Id of the subscription.
     pub id: SubscriptionId,
@@ -269,7 +269,8 @@ pub struct ReplayedEvents {
 }
 
 /// What has become of events that were replayed to one subscription.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct BatchResults {
     /// Id of the subscription.
     pub id: SubscriptionId,
@@ -287,7 +288,7 @@ pub struct BatchResults {
     #[serde(skip)]
     pub replaced: i64,
     /// The deliveries by their result.
-    #[from_row(flatten)]
+    #[cfg_attr(feature = "rows", from_row(flatten))]
     pub counts: ResultCounts,
 }
 
@@ -321,7 +322,8 @@ impl BatchResults {
 }
 
 /// Counts of replayed deliveries by their result. Attempts before the replay do not count.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct ResultCounts {
     /// The receiver has accepted them.
     pub delivered: i64,

@@ -2,7 +2,6 @@
 //! and an *erasure* then lists the events to erase by source and sequence.
 
 use hooks_core::Timestamp;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
@@ -162,7 +161,8 @@ pub struct NewErasure {
 }
 
 /// What an erasure has changed.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct ErasureResult {
     /// Number of events whose content was erased.
     pub erased: i64,

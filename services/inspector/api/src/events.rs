@@ -3,11 +3,10 @@
 use crate::push::{Delivery, LastOutcome};
 use crate::query;
 use hooks_core::api::MAX_PAGE_SIZE;
+use hooks_core::event::Duplicates;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{Timestamp, text_enum};
 use hooks_push_api::ErrorKind;
-use hooks_subscribe_api::duplicates::Duplicates;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, Type};
@@ -201,7 +200,8 @@ impl From<EventSummary> for hooks_subscribe_api::EventSummary {
 }
 
 /// The deliveries of an event: their number by state, and what holds the event up.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct DeliverySummary {
     /// Number of successful deliveries.
     pub delivered: i64,
@@ -209,7 +209,7 @@ pub struct DeliverySummary {
     pub failed: i64,
     /// Deliveries that are pending or being sent, and subscriptions that have not reached the
     /// event.
-    #[from_row(rename = "open")]
+    #[cfg_attr(feature = "rows", from_row(rename = "open"))]
     pub pending: i64,
     /// How many of the `pending` deliveries follow a failed attempt.
     pub retrying: i64,

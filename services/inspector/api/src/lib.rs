@@ -1,6 +1,5 @@
-//! What the inspector shares with hooksctl: the types of its API, its section of hooks.yaml, and
-//! the database actions that both programs perform (ADR 9). Server and client use the same types,
-//! so they cannot disagree.
+//! What the inspector shares with hooksctl: the types of its API, and its section of hooks.yaml
+//! (ADR 9). Server and client use the same types, so they cannot disagree.
 
 pub mod accounts;
 pub mod audit;
@@ -19,7 +18,6 @@ mod query;
 mod roles;
 pub mod shell;
 pub mod sources;
-pub mod store;
 
 pub use error_response::{ErrorCode, ErrorDetail, ErrorResponse};
 pub use roles::{Role, TokenKind};

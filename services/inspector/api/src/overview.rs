@@ -2,7 +2,6 @@
 
 use hooks_core::{Timestamp, text_enum};
 use hooks_ingest_api::store_problems::StoreProblem;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -67,7 +66,8 @@ pub struct Overview {
 }
 
 /// The requests that a source has rejected in a period.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Rejections {
     /// Name of the source.
     pub source: String,
@@ -103,7 +103,8 @@ impl Rejections {
 }
 
 /// A process of the relay.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Process {
     /// Id of the process.
     pub id: Uuid,

@@ -10,7 +10,6 @@ pub use managed::{
 use crate::overview::Point;
 use hooks_core::{Timestamp, text_enum};
 use hooks_ingest_api::recovery::Recovery;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -118,7 +117,8 @@ pub struct SourceDetail {
 }
 
 /// The events that a source has stored while it had no subscription.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct UnsentEvents {
     /// They follow this sequence, so a subscription gets them if this is its `start`. It is 0,
     /// unless a deleted subscription has dealt with earlier events.
@@ -136,7 +136,8 @@ impl UnsentEvents {
 }
 
 /// A provider's challenge to confirm the URL, and how ingest responded.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Handshake {
     /// When the request arrived.
     pub at: Timestamp,
@@ -164,7 +165,8 @@ pub struct ListenerQuery {
 }
 
 /// A connected client that receives the events of a source.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Listener {
     /// Id of the connection.
     pub id: Uuid,
@@ -201,7 +203,8 @@ impl Listener {
 }
 
 /// A request that ingest rejected.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct RejectedRequest {
     /// Id of the rejected request.
     pub id: i64,

@@ -10,8 +10,8 @@ use crate::state::AppState;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::dev::SignInLinks;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
 use uuid::Uuid;
 

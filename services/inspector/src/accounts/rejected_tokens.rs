@@ -8,7 +8,7 @@ use crate::http::caller::{Caller, RequestOrigin};
 use crate::http::error::Error;
 use hooks_inspector_api::accounts::Token;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::Connection;
 use serde_json::json;
 

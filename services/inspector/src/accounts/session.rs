@@ -16,7 +16,7 @@ use crate::http::{IncomingRequest, csrf, set_cookie};
 use crate::state::AppState;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;

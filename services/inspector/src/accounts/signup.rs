@@ -9,8 +9,8 @@ use crate::state::AppState;
 use hooks_core::api::name;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, invite};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
 
 /// The longest email address that SMTP allows (RFC 5321).

@@ -12,8 +12,8 @@ use hooks_core::secrets::token::{
 };
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, User};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{Role, TokenKind};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use uuid::Uuid;

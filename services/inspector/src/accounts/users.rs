@@ -11,8 +11,8 @@ use hooks_inspector_api::accounts::{
     DeactivateUserResponse, UpdateUserRequest, UpdatedUser, User, clean_scopes,
 };
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
 use hooks_inspector_api::{ErrorCode, Role};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_inspector_domain::versions::members;
 use hooks_postgres::{Connection, transaction};
 use serde_json::{Map, Value, json};

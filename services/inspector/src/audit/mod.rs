@@ -1,4 +1,4 @@
-//! Lists and exports the audit log. [`hooks_inspector_api::store::audit`] writes it.
+//! Lists and exports the audit log. [`hooks_inspector_domain::store::audit`] writes it.
 
 pub mod api;
 pub mod store;

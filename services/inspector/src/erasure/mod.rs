@@ -11,7 +11,7 @@ pub mod store;
 use crate::http::error::Error;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::erasure::{ErasureResult, EventKey, MAX_EVENTS, NewErasure};
-use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
+use hooks_inspector_domain::store::audit::{Actor, AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use std::collections::BTreeSet;

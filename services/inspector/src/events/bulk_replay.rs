@@ -8,6 +8,7 @@ use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
 use crate::push::api::bulk::{deadline, stored_id};
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
+use hooks_core::db::event_days::day_after;
 use hooks_core::event::decode_headers;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{
@@ -24,7 +25,6 @@ use hooks_inspector_domain::push::listener_replay::require_replayable;
 use hooks_inspector_domain::push::recipients::{ExaminedEvent, Recipient};
 use hooks_postgres::{Connection, StoreError};
 use hooks_server::body_memory;
-use hooks_subscribe_api::event_days::day_after;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::HashMap;

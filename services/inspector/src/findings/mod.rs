@@ -20,8 +20,8 @@ use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
 use crate::push::api::subscriptions::find;
 use crate::state::{AppState, CachedFinding, RecentFindings};
+use hooks_core::db::revision::LogRevision;
 use hooks_inspector_api::push::{Findings, Subscription};
-use hooks_subscribe_api::revision::LogRevision;
 use std::time::Duration;
 
 /// How long the findings of a subscription are cached.

@@ -4,7 +4,7 @@ use crate::accounts::store::tokens::TokenRights;
 use hooks_core::secrets::token::{ACCOUNT_SCOPE, is_reserved_scope};
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{Token, User};
-use hooks_inspector_api::store::audit::Actor;
+use hooks_inspector_domain::store::audit::Actor;
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use uuid::Uuid;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::accounts::User;
-use hooks_inspector_api::store::audit::Actor;
+use hooks_inspector_domain::store::audit::Actor;
 use hooks_postgres::PooledConnection;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -14,9 +14,9 @@ use crate::ui::period;
 use crate::ui::plot::SampledSpan;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
-use hooks_ingest_api::store_problems::store_problems;
 use hooks_inspector_api::overview::{Overview, OverviewQuery, Period};
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
+use hooks_inspector_domain::store::store_problems::store_problems;
 use time::OffsetDateTime;
 
 /// Ingest deletes rejected requests and their counts after this period.

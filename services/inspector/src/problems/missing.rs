@@ -9,7 +9,7 @@ use crate::ui::wording::counted;
 use hooks_core::Timestamp;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject};
-use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_inspector_domain::store::audit::{self, AuditEntry};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, StoreError, transaction};
 use serde_json::json;

@@ -7,7 +7,7 @@ use crate::state::AppState;
 use crate::ui::wording::{grouped, sentence_case};
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_inspector_api::problems::{NextAction, ProblemKind, Severity, Subject, SubjectKind};
-use hooks_inspector_api::store::restore::RestoreState;
+use hooks_inspector_domain::store::restore::RestoreState;
 use std::collections::BTreeSet;
 use time::OffsetDateTime;
 

@@ -1,7 +1,6 @@
 //! How far a subscription is behind its source. `migrations/repeatable/lag.sql` measures it.
 
 use hooks_core::text_enum;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -9,7 +8,8 @@ use utoipa::ToSchema;
 const MAX_COUNTED_OPEN: i64 = 10_000;
 
 /// How many events a subscription still has to get, and the age of the oldest.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Lag {
     /// The number of events that the subscription has yet to receive.
     pub events: i64,

@@ -1,5 +1,5 @@
-//! What the push-worker offers to the inspector and hooksctl: its section of hooks.yaml, the
-//! settings and states of subscriptions, and the rules of retention (ADR 9).
+//! What the push-worker offers to the inspector and hooksctl: its section of hooks.yaml, and the
+//! settings and states of subscriptions (ADR 9).
 
 pub mod alerts;
 pub mod config;
@@ -12,7 +12,6 @@ pub mod oauth2;
 mod ordering;
 pub mod rejection;
 mod removed_credential;
-pub mod reschedule;
 pub mod retention;
 mod retry;
 pub mod settings;

@@ -7,7 +7,6 @@
 use hooks_core::event::delivery::DeliveryId;
 use hooks_core::{FieldError, Timestamp};
 use hooks_filter::{Document, Field};
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::borrow::Cow;
@@ -224,7 +223,8 @@ impl std::fmt::Display for KeyPreview {
 
 /// A failing delivery for which others with the same ordering key wait. With `debounce`, also
 /// one that has replaced a failing delivery, and may soon be replaced itself.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct BlockedKey {
     /// Retrying it successfully or cancelling it frees the key.
     pub delivery_id: DeliveryId,

@@ -11,11 +11,11 @@ use crate::{OnFailure, SigningScheme};
 use hooks_core::FieldError;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_input::body;
+use postgres_types::{FromSql, Json, Type as SqlType};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
-use tokio_postgres::types::{FromSql, Json, Type as SqlType};
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{
     ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, SchemaType, Type,

@@ -1,10 +1,10 @@
 //! The setting `signing` of a subscription.
 
 use hooks_core::FieldError;
+use postgres_types::{FromSql, Type};
 use serde::{Deserialize, Serialize};
 use std::error::Error;
 use std::fmt;
-use tokio_postgres::types::{FromSql, Type};
 
 /// How the requests of a subscription are signed.
 ///

@@ -6,10 +6,10 @@
 use super::error::Error;
 use super::statements;
 use hooks_core::config::Retention;
+use hooks_core::sources::Retentions;
 use hooks_core::timing::day::Day;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
-use hooks_push_api::retention::Retentions;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use time::{Date, OffsetDateTime, Time};

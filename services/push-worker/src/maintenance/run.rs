@@ -9,9 +9,9 @@ use super::settings::MaintenanceSettings;
 use super::{compaction, history, partition, retention, statements};
 use hooks_core::config::Retention;
 use hooks_core::db::check_schema;
+use hooks_core::sources::{OtherRetentions, Retentions};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, Query, connect};
-use hooks_push_api::retention::Retentions;
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -172,15 +172,14 @@ pub async fn read_retentions(
     settings: &MaintenanceSettings,
 ) -> Result<Retentions, Error> {
     let config = &settings.config;
-    Retentions::read(
-        connection,
-        config,
-        &config.push,
-        &config.audit_retention,
-        settings.on_conflict,
-    )
-    .await
-    .map_err(Error::Sources)
+    let others = OtherRetentions {
+        backlog_limit: &config.push.backlog_limit,
+        history: &config.push.history,
+        audit: &config.audit_retention,
+    };
+    Retentions::read(connection, config, others, settings.on_conflict)
+        .await
+        .map_err(Error::Sources)
 }
 
 /// Deletes old rows from the small tables. `now` is the own time of maintenance. Rows that only

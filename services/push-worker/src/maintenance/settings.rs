@@ -2,7 +2,7 @@
 
 use crate::config::PushConfig;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_push_api::retention::OnConflict;
+use hooks_core::sources::OnConflict;
 use std::time::Duration;
 use time::OffsetDateTime;
 

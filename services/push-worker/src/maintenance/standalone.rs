@@ -6,7 +6,7 @@ use super::manual::{CatchUp, Release};
 use super::run::{RunResult, open};
 use hooks_core::config::{self, Service};
 use hooks_core::service::{OneOffTask, StartError, TaskArgs, TaskResult, cancel_on_signals};
-use hooks_push_api::retention::OnConflict;
+use hooks_core::sources::OnConflict;
 use std::io::{IsTerminal, stdin};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

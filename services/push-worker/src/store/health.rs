@@ -6,11 +6,11 @@ use super::{
     UPDATE_HEALTH, column, lock_cursors,
 };
 use crate::work::window::WindowChange;
+use hooks_core::db::reschedule::Outage;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, transaction};
-use hooks_push_api::reschedule::Outage;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 

@@ -9,10 +9,10 @@ use crate::support::rig::{
 use hooks_core::ExposeSecret as _;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::events::ReplayTargets;
-use hooks_inspector_api::store::audit::Actor;
 use hooks_inspector_domain::push::bulk_retry::{self, BulkFilter};
 use hooks_inspector_domain::push::error::OperatorError;
 use hooks_inspector_domain::push::{deliveries, secrets, subscriptions};
+use hooks_inspector_domain::store::audit::Actor;
 use hooks_postgres::Connection;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_api::{Outcome, RetrySchedule};

@@ -129,7 +129,7 @@ async fn no_key_is_forgotten_beside_operators_erasure_and_expiry() {
             actions.set(step + 1);
         }
         is_done.set(true);
-        hooks_push_api::reschedule::restart(&keyed.operator, &keyed.id)
+        hooks_core::db::reschedule::restart(&keyed.operator, &keyed.id)
             .await
             .expect("restarted");
     };
@@ -191,7 +191,7 @@ async fn act(keyed: &KeyedSubscription, step: usize) {
                 .await
         }
         _ => {
-            hooks_push_api::reschedule::restart(operator, id)
+            hooks_core::db::reschedule::restart(operator, id)
                 .await
                 .expect("restarted");
         }

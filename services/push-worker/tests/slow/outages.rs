@@ -3,7 +3,7 @@
 
 use crate::support::outages::{DELIVERIES, end_outage_after};
 use crate::support::rig::{Rig, blocked, claim_one, record, result};
-use hooks_push_api::reschedule::{self, Outage};
+use hooks_core::db::reschedule::{self, Outage};
 use hooks_push_api::{DueReason, Outcome, RetrySchedule};
 use hooks_push_worker::work::verdict::Verdict;
 use std::time::Duration;

@@ -1,13 +1,12 @@
 //! Events in the stream and in responses.
 
 use super::{HeaderList, JoinedHeaders};
-use crate::duplicates::Duplicates;
 use base64::Engine as _;
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD;
 use hooks_core::Timestamp;
+use hooks_core::event::Duplicates;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason, SubscriptionId};
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::borrow::Cow;
 use utoipa::ToSchema;
@@ -116,7 +115,8 @@ pub struct EventDetail<'a> {
 }
 
 /// The delivery of an event to one subscription.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct EventDelivery {
     /// The delivery's id.
     pub id: DeliveryId,

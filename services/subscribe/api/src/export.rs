@@ -12,7 +12,6 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_core::event::Event;
-use hooks_server::body_memory::{CHUNK_BYTES, ReservedMemory};
 use hooks_verify::Locations;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -21,6 +20,10 @@ use std::net::IpAddr;
 pub const MEDIA_TYPE: &str = "application/x-ndjson";
 /// How every line starts.
 pub const LINE_START: &[u8] = b"{\"source\":\"";
+
+/// How much of a body is encoded at once. The size is a multiple of three, so that the base64 of a
+/// chunk needs no padding.
+const CHUNK_BYTES: usize = 48 << 10;
 
 const ENDING: &[u8] = b",\"last\":false}\n";
 const LAST_ENDING: &[u8] = b",\"last\":true}\n";
@@ -67,9 +70,10 @@ pub struct OpenLine {
 }
 
 impl OpenLine {
-    /// Keeps the memory reserved until the body is encoded or dropped.
-    pub fn keep_reserved(&mut self, memory: &ReservedMemory) {
-        self.body = memory.attach(self.body.clone());
+    /// Replaces the body with the result of `wrap`, which must have the same bytes. Whatever it
+    /// attaches to them lives until the body is encoded or dropped.
+    pub fn wrap_body(&mut self, wrap: impl FnOnce(Bytes) -> Bytes) {
+        self.body = wrap(self.body.clone());
     }
 
     /// Puts the ending of the previous line, if there is one, in front of this line.

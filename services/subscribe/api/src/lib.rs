@@ -1,5 +1,5 @@
-//! What subscribe offers to the inspector and hooksctl: its section of hooks.yaml, the formats of
-//! streams, lists and exports, and a few queries on the event log (ADR 9).
+//! What subscribe offers to the inspector and hooksctl: its section of hooks.yaml, and the formats
+//! of streams, lists and exports (ADR 9).
 //! `shared/docs/reference/stream.md` specifies the formats for clients.
 //!
 //! ```
@@ -16,15 +16,12 @@
 //! ```
 
 pub mod config;
-pub mod duplicates;
 mod event;
-pub mod event_days;
 pub mod export;
 pub mod forward;
 mod headers;
 pub mod json_line;
 mod query;
-pub mod revision;
 mod stream;
 
 pub use event::{

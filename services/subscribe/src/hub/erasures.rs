@@ -3,8 +3,8 @@
 //! Listeners pause while the revision cannot be read.
 
 use super::Hub;
+use hooks_core::db::revision::LogRevision;
 use hooks_postgres::StoreError;
-use hooks_subscribe_api::revision::LogRevision;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

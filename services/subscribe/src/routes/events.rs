@@ -13,12 +13,13 @@ use actix_web::web::Json;
 use bytes::Bytes;
 use hooks_core::Timestamp;
 use hooks_core::api::{Page, SearchPage};
+use hooks_core::db::duplicates;
+use hooks_core::event::Duplicates;
 use hooks_core::timing::day::Day;
 use hooks_filter::EventSearch;
 use hooks_postgres::Connection;
 use hooks_server::admission::RequestKind;
 use hooks_server::body_memory::{self, ReservedMemory};
-use hooks_subscribe_api::duplicates::{self, Duplicates};
 use hooks_subscribe_api::export::{self, LineEndings, OpenLine};
 use hooks_subscribe_api::{
     CountQuery, EventCount, EventDelivery, EventDetail, EventSummary, ListQuery, Order,
@@ -130,7 +131,7 @@ async fn read_export(
     });
     let mut page = reading.await?;
     for line in &mut page.items {
-        line.keep_reserved(&memory);
+        line.wrap_body(|body| memory.attach(body));
     }
     Ok(page)
 }

@@ -1,9 +1,9 @@
 //! Lists stored events. Each statement reads one partition, and a request reads at most thirty.
 
+use hooks_core::db::event_days::DaySpan;
 use hooks_core::timing::day::Day;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
-use hooks_subscribe_api::event_days::DaySpan;
 use hooks_subscribe_api::{ListQuery, Order};
 use time::OffsetDateTime;
 use tokio_postgres::Error;

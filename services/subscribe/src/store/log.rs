@@ -1,13 +1,13 @@
 //! Reads the log. Every statement on `events` limits the arrival time to one day; without that
 //! limit PostgreSQL plans and locks all partitions.
 
+use hooks_core::db::event_days::{DaySpan, day_after};
 use hooks_core::db::stored_body;
 use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
 use hooks_subscribe_api::MissedEvents;
-use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use hooks_verify::{Header, Locations};
 use std::borrow::Cow;
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ mod tokens;
 
 pub use deliveries::deliveries;
 pub use forward_results::record_forward_results;
-pub use hooks_subscribe_api::event_days::{day_after, day_containing};
+pub use hooks_core::db::event_days::{day_after, day_containing};
 pub use list::{ListPage, ListedEvent, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
@@ -37,10 +37,10 @@ pub fn statements() -> Vec<Sql> {
         deliveries::STATEMENTS,
         replays::STATEMENTS,
         tokens::STATEMENTS,
-        hooks_subscribe_api::duplicates::STATEMENTS,
-        hooks_subscribe_api::revision::STATEMENTS,
+        hooks_core::db::duplicates::STATEMENTS,
+        hooks_core::db::revision::STATEMENTS,
         hooks_core::db::stored_body::STATEMENTS,
-        hooks_subscribe_api::event_days::STATEMENTS,
+        hooks_core::db::event_days::STATEMENTS,
     ]
     .concat()
 }

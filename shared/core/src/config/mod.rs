@@ -11,6 +11,7 @@ mod reader;
 mod recover;
 mod renamed;
 mod retention;
+pub mod retention_key;
 mod source;
 mod table;
 

@@ -1,10 +1,14 @@
 //! What the services agree on in the database: the schema's version, the NOTIFY channel, when a
-//! standby may be read, and how events are read.
+//! standby may be read, how events are read, and how retries are made due.
 
 mod day_sql;
+pub mod duplicates;
+pub mod event_days;
 mod event_row;
 mod notify;
 mod readiness;
+pub mod reschedule;
+pub mod revision;
 mod schema;
 mod standby;
 pub mod stored_body;

@@ -2,8 +2,11 @@
 //! original order and spelling.
 
 pub mod delivery;
+mod duplicates;
 pub mod hops;
 pub mod ids;
+
+pub use duplicates::Duplicates;
 
 use bytes::Bytes;
 use hooks_verify::Header;

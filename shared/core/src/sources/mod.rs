@@ -4,6 +4,7 @@
 //! A [`SourcesSnapshot`] has both kinds and never changes. [`LiveSources`] replaces it when the
 //! file or a row changes, or a secret expires.
 
+mod applied_retention;
 mod binding;
 mod live;
 mod record;
@@ -14,6 +15,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
+pub use applied_retention::{OnConflict, OtherRetentions, Retentions};
 pub use binding::{SecretBinding, SecretField, fingerprint};
 pub use live::LiveSources;
 pub use retention::{RecordedRetentions, STATEMENTS as RETENTION_STATEMENTS, SourceRetention};

@@ -9,9 +9,8 @@ use tokio::sync::{Mutex, MutexGuard, Semaphore};
 use tokio::time::timeout;
 use uuid::Uuid;
 
-/// A response is sent in chunks of this size, because actix copies each chunk. The size is a
-/// multiple of three, so that the base64 of a chunk needs no padding.
-pub const CHUNK_BYTES: usize = 48 << 10;
+/// A response is sent in chunks of this size, because actix copies each chunk.
+const CHUNK_BYTES: usize = 48 << 10;
 /// How long a download waits for memory before it gets 503. This is shorter than clients' timeouts.
 const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 /// A download up to this size is not counted and never waits, because it takes no more memory than

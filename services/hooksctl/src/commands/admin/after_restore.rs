@@ -6,7 +6,7 @@ use crate::database::{self, restore, store};
 use crate::error::CommandError;
 use crate::output::{counted, done, hooksctl, line, note, with_commands};
 use anyhow::Result;
-use hooks_inspector_api::store::restore::{RestoreState, state};
+use hooks_inspector_domain::store::restore::{RestoreState, state};
 use hooks_postgres::ConnectionOptions;
 use hooks_postgres::query;
 use serde_json::json;

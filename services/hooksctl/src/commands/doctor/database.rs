@@ -13,10 +13,10 @@ use crate::whole_config::WholeConfig;
 use anyhow::Result;
 use hooks_core::config::ListenSetting;
 use hooks_core::db::{SchemaState, check_schema};
-use hooks_ingest_api::store_problems::store_problems;
+use hooks_core::sources::{OnConflict, OtherRetentions, Retentions};
+use hooks_inspector_domain::store::store_problems::store_problems;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect_allowing_read_only};
-use hooks_push_api::retention::{OnConflict, Retentions};
 use std::time::{Duration, Instant};
 
 /// How long the check of LISTEN waits for its notification.
@@ -256,14 +256,12 @@ async fn check_retention(
     config: &WholeConfig,
     report: &mut DoctorReport,
 ) -> Result<()> {
-    let retentions = Retentions::read(
-        connection,
-        config,
-        &config.push,
-        &config.inspector.audit_retention,
-        OnConflict::KeepLonger,
-    )
-    .await?;
+    let others = OtherRetentions {
+        backlog_limit: &config.push.backlog_limit,
+        history: &config.push.history,
+        audit: &config.inspector.audit_retention,
+    };
+    let retentions = Retentions::read(connection, config, others, OnConflict::KeepLonger).await?;
 
     let file = "this hooks.yaml";
     let ambiguous = config.ambiguous_periods().into_iter();

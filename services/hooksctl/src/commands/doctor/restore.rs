@@ -6,7 +6,7 @@ use crate::database::statement_error;
 use crate::output::hooksctl;
 use anyhow::Result;
 use hooks_inspector_api::problems::ProblemKind;
-use hooks_inspector_api::store::restore::{self, RestoreState};
+use hooks_inspector_domain::store::restore::{self, RestoreState};
 use hooks_postgres::Connection;
 
 /// Reports a copy, and a restored dump until somebody runs `admin after-restore`.

@@ -11,8 +11,8 @@ use crate::output::{line, note};
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
-use hooks_inspector_api::store::audit::Actor;
-use hooks_inspector_api::store::recovery::{self, FINISHED_WITHIN};
+use hooks_inspector_domain::store::audit::Actor;
+use hooks_inspector_domain::store::recovery::{self, FINISHED_WITHIN};
 use hooks_postgres::query;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -116,7 +116,7 @@ async fn request_from_inspector(
 /// Stores the request, and withdraws it if no ingest notices it.
 async fn request_in_database(source: &str, request: RecoveryRequest) -> Result<RecoveryReport> {
     let db = super::captured::connection().await?;
-    let restore_state = hooks_inspector_api::store::restore::state(&db)
+    let restore_state = hooks_inspector_domain::store::restore::state(&db)
         .await
         .map_err(database::statement_error)?;
     if let Some(reason) = restore_state.reason_against_recovery() {

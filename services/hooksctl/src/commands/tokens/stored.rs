@@ -10,7 +10,7 @@ use hooks_core::secrets::token;
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, Token};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{self, Actor, AuditEntry};
+use hooks_inspector_domain::store::audit::{self, Actor, AuditEntry};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, ConnectionOptions, transaction};
 use hooks_verify::Locations;

@@ -261,7 +261,7 @@ mod tests {
 
         for sql in STATEMENTS
             .iter()
-            .chain(hooks_inspector_api::store::captured::STATEMENTS)
+            .chain(hooks_inspector_domain::store::captured::STATEMENTS)
         {
             client
                 .prepare(&hooks_postgres::number_parameters(sql.text))

@@ -3,7 +3,6 @@
 use crate::{TokenKind, query};
 use hooks_core::api::{MAX_PAGE_SIZE, name};
 use hooks_core::{FieldError, Timestamp};
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use std::str::FromStr;
 use utoipa::{IntoParams, ToSchema};
@@ -16,7 +15,8 @@ const MAX_SCOPES: usize = 200;
 const MAX_SCOPE_BYTES: usize = 64;
 
 /// A token's details, without the secret text that clients send.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Token {
     /// Id of the token. It is not secret.
     pub id: Uuid,
@@ -31,10 +31,10 @@ pub struct Token {
     /// The purpose of the token.
     pub kind: TokenKind,
     /// Id of the token's owner, or null if it belongs to the installation instead of a user.
-    #[from_row(rename = "owner_id")]
+    #[cfg_attr(feature = "rows", from_row(rename = "owner_id"))]
     pub owner_user_id: Option<Uuid>,
     /// The user who created it, directly or through other tokens.
-    #[from_row(rename = "created_by")]
+    #[cfg_attr(feature = "rows", from_row(rename = "created_by"))]
     pub created_by_user_id: Option<Uuid>,
     /// When it was created.
     pub created_at: Timestamp,

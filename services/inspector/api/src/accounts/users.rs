@@ -4,13 +4,13 @@ use super::Token;
 use crate::{Role, query};
 use hooks_core::Timestamp;
 use hooks_core::api::MAX_PAGE_SIZE;
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 /// A user account.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct User {
     /// Id of the user.
     pub id: Uuid,
@@ -21,7 +21,7 @@ pub struct User {
     /// What the user may do.
     pub role: Role,
     /// Names of the sources that the user may see. Administrators see all sources.
-    #[from_row(rename = "scopes")]
+    #[cfg_attr(feature = "rows", from_row(rename = "scopes"))]
     pub sources: Vec<String>,
     /// When it was created.
     pub created_at: Timestamp,
@@ -137,19 +137,20 @@ pub struct UpdateMeRequest {
 }
 
 /// An invite without its code.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Invite {
     /// Id of the invite.
     pub id: Uuid,
     /// The role that the new user gets.
     pub role: Role,
     /// Names of the sources that the new user may see.
-    #[from_row(rename = "scopes")]
+    #[cfg_attr(feature = "rows", from_row(rename = "scopes"))]
     pub sources: Vec<String>,
     /// Whether it was created on the command line before any user existed.
     pub bootstrap: bool,
     /// Id of the user who created it.
-    #[from_row(rename = "created_by")]
+    #[cfg_attr(feature = "rows", from_row(rename = "created_by"))]
     pub created_by_user_id: Option<Uuid>,
     /// When it was created.
     pub created_at: Timestamp,
@@ -160,7 +161,7 @@ pub struct Invite {
     pub consumed_at: Option<Timestamp>,
     /// Id of the user who signed up with it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[from_row(rename = "consumed_by")]
+    #[cfg_attr(feature = "rows", from_row(rename = "consumed_by"))]
     pub consumed_by_user_id: Option<Uuid>,
 }
 
@@ -243,7 +244,8 @@ pub struct OidcStatus {
 }
 
 /// A sign-in that failed because of the provider or its settings.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct SignInFailure {
     /// When the sign-in failed.
     pub at: Timestamp,
@@ -252,7 +254,8 @@ pub struct SignInFailure {
 }
 
 /// A personal token that stops working unless its owner signs in at the provider.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct StoppingToken {
     /// Name of the token.
     pub name: String,

@@ -9,9 +9,8 @@ use hooks_core::{Timestamp, text_enum};
 use hooks_push_api::{
     Debounce, DueReason, ErrorKind, Outcome, SignatureRenewal, SubscriptionState,
 };
-use postgres_from_row::FromRow;
+use postgres_types::{FromSql, Type};
 use serde::{Deserialize, Serialize};
-use tokio_postgres::types::{FromSql, Type};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
@@ -107,7 +106,8 @@ pub struct DeliveryQuery {
 }
 
 /// An event that is, was or will be sent to a subscription.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Delivery {
     /// Id of the delivery.
     pub id: DeliveryId,
@@ -350,7 +350,8 @@ pub struct UnsentFailure {
 }
 
 /// What a delivery waits for, and how often it could not be sent.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct QueuePosition {
     /// How often a push-worker crashed or lost its connection while it was sending this delivery.
     pub lost_claims: i32,
@@ -368,7 +369,8 @@ pub struct QueuePosition {
 }
 
 /// A request that was sent for a delivery.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct Attempt {
     /// Number of the attempt, starting at 1.
     pub number: i32,

@@ -9,7 +9,6 @@ use hooks_push_api::settings::{StoredSettings, SubscriptionSettings};
 use hooks_push_api::{
     BlockedKey, ErrorKind, KeyPreview, Lag, Outcome, SubscriptionState, WindowReason,
 };
-use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -31,7 +30,8 @@ pub struct SubscriptionQuery {
 }
 
 /// A subscription.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 #[schema(as = Subscription)]
 pub struct Subscription {
     /// Id of the subscription.
@@ -40,7 +40,7 @@ pub struct Subscription {
     pub source: String,
     /// Where and how it sends events.
     #[serde(flatten)]
-    #[from_row(from = "StoredSettings")]
+    #[cfg_attr(feature = "rows", from_row(from = "StoredSettings"))]
     pub settings: SubscriptionSettings,
     /// Which of `headers`, `basic_auth`, `oauth2`, `tls` and `transform` are set. Such a setting is
     /// null if the caller is not an administrator, or if the inspector cannot decrypt it.
@@ -83,7 +83,7 @@ pub struct Subscription {
     /// Deliveries that are pending or being sent; 10001 means more than 10,000.
     pub open: i64,
     /// The events that wait to be sent.
-    #[from_row(flatten)]
+    #[cfg_attr(feature = "rows", from_row(flatten))]
     pub lag: Lag,
     /// Failed deliveries; 1001 means more than 1000.
     pub failed: i64,
@@ -237,7 +237,8 @@ pub struct RotateSecretRequest {
 }
 
 /// A test request to a subscription. It is deleted after about an hour.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[cfg_attr(feature = "rows", derive(postgres_from_row::FromRow))]
 pub struct SubscriptionTest {
     /// Id of the test.
     pub id: String,

@@ -9,6 +9,7 @@ use super::store::statements::{
     BUSY_SUBSCRIPTIONS, CHECK_BATCH, END_BACKOFF, LAGGING_RECIPIENTS, LOCK_BATCH, REPLAY_EVENT,
     REPLAY_RESULTS,
 };
+use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::FieldError;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::event::ids;
@@ -18,7 +19,6 @@ use hooks_inspector_api::bulk_replay::{
     BatchResults, BusySubscription, ReplayedEvents, SubscriptionBatch,
 };
 use hooks_inspector_api::events::ReplayTargets;
-use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
 use serde::{Deserialize, Serialize};

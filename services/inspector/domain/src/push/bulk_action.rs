@@ -19,9 +19,9 @@ use super::store::statements::{
 };
 use super::transaction::lock_unless_deleted;
 use crate::event_log::store::time_limit::allow_longer;
+use crate::store::audit::Actor;
 use hooks_core::db::notify_or_log;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_inspector_api::store::audit::Actor;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, transaction};
 use serde::Serialize;

@@ -10,10 +10,10 @@ use super::store::statements::{
 };
 use super::subscriptions::{self, waiting};
 use super::transaction::lock;
+use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::Delivery;
-use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
 use serde::{Deserialize, Serialize};

@@ -1,12 +1,12 @@
 //! Checks the settings of a subscription before they are saved. No message contains a secret.
 
 use super::error::OperatorError;
+use crate::store::audit::Actor;
 use crate::versions::Versions;
 use hooks_core::FieldError;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_http1::PemSettings;
 use hooks_http1::destination::{BlockReason, Policy, ResolveError, Resolver};
-use hooks_inspector_api::store::audit::Actor;
 use hooks_outgoing::script::Runner;
 use hooks_push_api::config::TimeLimits;
 use hooks_push_api::encrypted::{SecretText, Tls};

@@ -8,9 +8,9 @@ use super::store::statements::{
     CANCEL_DELIVERIES, COUNT_BACKLOG, END_FAILING, FIND_DELIVERY, NOTE_CANCELLATION,
 };
 use super::transaction::lock;
+use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, transaction};
 use time::OffsetDateTime;

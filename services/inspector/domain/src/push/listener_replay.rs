@@ -2,13 +2,13 @@
 
 use super::error::OperatorError;
 use super::store::statements::{FIND_EVENT, INSERT_REPLAY_REQUEST, LOCK_REPLAY_HEAD};
+use crate::store::audit::{Actor, AuditEntry, record};
+use hooks_core::db::event_days::day_containing;
 use hooks_core::db::notify_or_log;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::sources::Listener;
-use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, transaction};
-use hooks_subscribe_api::event_days::day_containing;
 use serde_json::json;
 use time::OffsetDateTime;
 

@@ -2,9 +2,9 @@
 
 use super::error::OperatorError;
 use super::store::statements::ACTOR_RIGHTS;
+use crate::store::audit::Actor;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
-use hooks_inspector_api::store::audit::Actor;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
 

@@ -13,7 +13,9 @@ use super::secrets::{check_new_scheme, secret_location};
 use super::store::statements::*;
 use super::transaction::lock;
 use crate::event_log::store::time_limit::allow_longer;
+use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::db::notify_or_log;
+use hooks_core::db::reschedule;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
 use hooks_core::{FieldError, Secret};
@@ -21,14 +23,13 @@ use hooks_http1::destination::origin;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::{SettingsChange, Subscription, UpdatedSubscription};
-use hooks_inspector_api::store::audit::{Actor, AuditEntry, record};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, transaction};
 use hooks_push_api::encrypted::{EncryptedSetting, EncryptedSettings, MASK};
 use hooks_push_api::settings::{
     NewSubscription, StartPosition, StoredSettings, SubscriptionSettings,
 };
-use hooks_push_api::{KeyRule, SubscriptionState, encrypted_settings, reschedule};
+use hooks_push_api::{KeyRule, SubscriptionState, encrypted_settings};
 use hooks_verify::sends_secret;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;

@@ -16,7 +16,7 @@ use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::config::OidcSettings;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
 use serde_json::json;
 use std::time::Duration;

@@ -14,7 +14,7 @@ use crate::ui::layout::{csrf, error_note, page_with};
 use crate::ui::wording::time_ago;
 use hooks_inspector_api::accounts::{TokenOwner, TokenQuery, User};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{AuditEntry, record};
+use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use maud::{Markup, html};
 use uuid::Uuid;
 

@@ -11,6 +11,8 @@ use crate::push::filter::stored_exclusions;
 use crate::push::status::{self, StatusDetails};
 use crate::push::{self, subscriptions};
 use crate::{audit, sources};
+use hooks_core::db::duplicates;
+use hooks_core::event::Duplicates;
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::{Exclusion, UnreadableBody};
@@ -18,7 +20,6 @@ use hooks_inspector_api::problems::ProblemQuery;
 use hooks_inspector_api::push::{DeliveryDetail, Subscription};
 use hooks_inspector_api::sources::Listener;
 use hooks_postgres::Connection;
-use hooks_subscribe_api::duplicates::{self, Duplicates};
 use time::{Duration, OffsetDateTime};
 
 /// The largest body that a page shows. Larger ones can only be downloaded.

@@ -13,7 +13,7 @@ use futures_util::{TryStreamExt as _, stream};
 use hooks_core::Timestamp;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_inspector_domain::store::audit::{self, AuditEntry};
 use hooks_server::body_memory;
 use hooks_subscribe_api::export::{LineEndings, MEDIA_TYPE, OpenLine, open_line};
 use serde_json::json;
@@ -184,7 +184,7 @@ impl ExportState {
             self.context.check_reads_bodies(&event.source)?;
             let locations = self.context.state.schemes.locations(&event.source);
             let mut line = open_line(&event, &locations).after(&mut self.endings);
-            line.keep_reserved(&memory);
+            line.wrap_body(|body| memory.attach(body));
             lines.push(line);
         }
         Ok(lines)

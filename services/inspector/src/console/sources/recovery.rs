@@ -21,7 +21,7 @@ use hooks_core::config::RecoverSettings;
 use hooks_core::sources::fingerprint;
 use hooks_ingest_api::recovery::{Recovery, RecoveryReport, RecoveryRequest};
 use hooks_inspector_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
-use hooks_inspector_api::store::recovery::FINISHED_WITHIN;
+use hooks_inspector_domain::store::recovery::FINISHED_WITHIN;
 use hooks_inspector_domain::versions::Versions;
 use hooks_verify::Preset;
 use hooks_verify::mask::MASK;

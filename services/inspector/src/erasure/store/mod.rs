@@ -3,10 +3,10 @@
 use crate::event_log::store::time_limit::allow_longer;
 use crate::events::store::index;
 use hooks_core::Timestamp;
+use hooks_core::db::event_days::day_containing;
 use hooks_inspector_api::erasure::{ErasureResult, EventKey, NewErasure, PlannedEvent};
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, StoreError};
-use hooks_subscribe_api::event_days::day_containing;
 use std::ops::Range;
 use time::{Date, OffsetDateTime};
 

@@ -14,6 +14,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_core::Timestamp;
 use hooks_core::api::{Page, SearchPage};
+use hooks_core::db::duplicates;
 use hooks_core::db::stored_body;
 use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
@@ -23,7 +24,6 @@ use hooks_inspector_api::events::{
 };
 use hooks_inspector_api::push::Delivery;
 use hooks_postgres::{Connection, StoreError};
-use hooks_subscribe_api::duplicates;
 use hooks_verify::mask::MASK;
 
 /// The longest body that a response includes. Clients fetch longer ones from `body_url`.

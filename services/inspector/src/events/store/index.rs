@@ -5,10 +5,10 @@ use crate::events::search::postings::{
     EventSet, PIECE, Postings, block_end, block_start, without_events,
 };
 use bytes::Bytes;
+use hooks_core::db::event_days::{DaySpan, day_after};
 use hooks_inspector_api::erasure::EventKey;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, StoreError};
-use hooks_subscribe_api::event_days::{DaySpan, day_after};
 use std::collections::BTreeMap;
 
 /// Once a block's pieces have more bytes than this, they are divided into slices, because every

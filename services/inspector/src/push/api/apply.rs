@@ -11,6 +11,7 @@ use crate::push::subscriptions::{CreatedSubscription, check_start, waiting};
 use crate::push::{SettingsContext, filter, settings_context, subscriptions};
 use crate::sources::store::sources::heads;
 use futures_util::future::join_all;
+use hooks_core::db::reschedule;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{ExposeSecret as _, FieldError};
 use hooks_filter::Filter;
@@ -20,7 +21,6 @@ use hooks_inspector_api::push::{
     SubscriptionVersion,
 };
 use hooks_postgres::Connection;
-use hooks_push_api::reschedule;
 use hooks_push_api::settings::{StartPosition, SubscriptionSettings};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};

@@ -6,7 +6,7 @@ use crate::http::{Json, OptionalJson, RequestContext};
 use hooks_ingest_api::recovery::{RecoveryRequest, RequestedRecovery};
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::sources::SourceStatus;
-use hooks_inspector_api::store::{recovery, restore};
+use hooks_inspector_domain::store::{recovery, restore};
 
 pub(crate) async fn request(
     context: RequestContext,

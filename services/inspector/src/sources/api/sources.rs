@@ -15,7 +15,7 @@ use hooks_inspector_api::sources::{
     Listener, ListenerQuery, ManagedBy, SecretWindow, Source, SourceDetail, SourceSettings,
     SourceStatus, TURNED_OFF,
 };
-use hooks_inspector_api::store::captured;
+use hooks_inspector_domain::store::captured;
 use hooks_postgres::Connection;
 use hooks_verify::public_address;
 use std::collections::{BTreeSet, HashMap};
@@ -337,7 +337,7 @@ pub(crate) async fn last_runs(
         return Ok(None);
     }
 
-    let recovery = hooks_inspector_api::store::recovery::state(db, name).await?;
+    let recovery = hooks_inspector_domain::store::recovery::state(db, name).await?;
     Ok(Some(recovery))
 }
 

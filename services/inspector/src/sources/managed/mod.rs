@@ -27,7 +27,7 @@ use hooks_inspector_api::sources::{
     ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, Source, SourceChange,
     SourceSettings, SourceStatus,
 };
-use hooks_inspector_api::store::audit::{self, AuditEntry};
+use hooks_inspector_domain::store::audit::{self, AuditEntry};
 use hooks_postgres::{Connection, PooledConnection, transaction};
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;

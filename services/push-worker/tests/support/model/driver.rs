@@ -7,9 +7,9 @@ use super::story::{
 };
 use crate::support::rig::{self, Rig, SOURCE};
 use hooks_core::db::PROTOCOL_VERSION;
+use hooks_core::db::reschedule::{self, Outage};
 use hooks_core::event::delivery::DeliveryState;
 use hooks_postgres::Connection;
-use hooks_push_api::reschedule::{self, Outage};
 use hooks_push_api::{DueReason, KeyRule, OrderingKey, Outcome};
 use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::store::{

@@ -1,9 +1,9 @@
 //! Reads what remains of erased events.
 
+use hooks_core::db::event_days::day_containing;
 use hooks_core::event::Event;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow, StoreError};
-use hooks_subscribe_api::event_days::day_containing;
 use std::collections::HashSet;
 use time::OffsetDateTime;
 

@@ -315,7 +315,7 @@ pub async fn show(
     sequence: i64,
     max_body_bytes: i64,
 ) -> Result<Option<(Event, i64)>, StoreError> {
-    match hooks_subscribe_api::event_days::day_containing(db, source, sequence).await? {
+    match hooks_core::db::event_days::day_containing(db, source, sequence).await? {
         Some(day) => show_on_day(db, source, sequence, day, max_body_bytes).await,
         None => Ok(None),
     }

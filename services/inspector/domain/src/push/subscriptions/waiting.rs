@@ -4,13 +4,13 @@
 use crate::event_log::store::events::{self, SearchHit};
 use crate::push::error::OperatorError;
 use crate::push::store::undelivered::{count_unreadable, have_delivery};
+use hooks_core::db::event_days::day_after;
 use hooks_core::event::decode_headers;
 use hooks_filter::{Decision, Document, Filter};
 use hooks_inspector_api::push::{Subscription, Undelivered, WaitingCount};
 use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
 use hooks_server::body_memory;
-use hooks_subscribe_api::event_days::day_after;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 

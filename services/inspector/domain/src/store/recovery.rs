@@ -1,9 +1,9 @@
 //! Asks ingest to fetch a source's missed events from the provider, and reads the result. Only
 //! ingest has the provider's API key, so request and result pass through the table `recoveries`.
 
-use crate::audit::AuditAction;
 use crate::store::audit::{self, Actor, AuditEntry};
 use hooks_ingest_api::recovery::{Recovery, RecoveryRequest, RequestedRecovery};
+use hooks_inspector_api::audit::AuditAction;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, transaction};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Writes the audit log. Call [`record`] in the transaction of the action, if there is one.
 
-use crate::audit::{AuditAction, AuditOutcome};
+use hooks_inspector_api::audit::{AuditAction, AuditOutcome};
 use hooks_postgres::Connection;
 use hooks_postgres::query;
 use serde_json::Value;

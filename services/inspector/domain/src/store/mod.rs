@@ -5,3 +5,4 @@ pub mod audit;
 pub mod captured;
 pub mod recovery;
 pub mod restore;
+pub mod store_problems;

@@ -26,7 +26,7 @@ hooks_postgres::statements! {
              and attempts + unsent_total - hooks_relay.retry_budget_used(deliveries)
                  < $max_extra_attempts
          order by sequence";
-    FAILED_IN_OUTAGE = include_str!("failed_in_outage.sql");
+    FAILED_IN_OUTAGE = include_str!("reschedule/failed_in_outage.sql");
     LOCK_CURSOR =
         "select from hooks_relay.subscription_cursors where subscription_id = $subscription for no key update";
     /// Starts a new retry cycle for deliveries, and makes them due a microsecond apart so that they
@@ -46,7 +46,7 @@ hooks_postgres::statements! {
              for no key update of deliveries
          ) locked
          where delivery.id = locked.id";
-    RETRY_EARLY = include_str!("retry_early.sql");
+    RETRY_EARLY = include_str!("reschedule/retry_early.sql");
 }
 
 /// A period in which all deliveries of a subscription failed, and which has just ended with a

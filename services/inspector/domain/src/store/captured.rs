@@ -2,10 +2,10 @@
 //! lets operators allow a new secret to be captured, either with
 //! `hooksctl sources set-secret --from-provider` or in the inspector.
 
-use crate::audit::AuditAction;
 use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::Timestamp;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
+use hooks_inspector_api::audit::AuditAction;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, transaction};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Finds the day of an event from its sequence. The table `events` is partitioned by day, so a
 //! statement that knows the day reads only one partition.
 
-use hooks_core::timing::day::Day;
+use crate::timing::day::Day;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FromRow};
 use tokio_postgres::Error;
