@@ -19,6 +19,7 @@ mod presets;
 mod renewal;
 mod request;
 mod response_reader;
+pub mod schema;
 mod schemes;
 mod secret_check;
 mod setup;

@@ -2,15 +2,16 @@
 //! new signature must not vouch for more than the old one did
 //! (shared/docs/adr/0020-renewing-signatures.md).
 
-use crate::config::fields::ValidationReport;
+use crate::config::report::ValidationReport;
 use crate::config::scheme_tree::{self, Table};
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
 use crate::message::{Message, SigningChanges};
 use crate::request::{Request, RequestView};
+use crate::schemes::Scheme;
 use crate::schemes::check::SignsUrl;
 use crate::schemes::renewable::{Renewable, RenewedSignature};
-use crate::schemes::{self, Scheme};
+use crate::schemes::settings::SchemeSettings;
 use crate::{ExposeSecret as _, Secret, SignError, Verdict};
 use regex::bytes::Regex;
 use serde::Deserialize;
@@ -62,7 +63,7 @@ impl Renewer {
         let mut open_texts: Vec<String> = Vec::new();
 
         for table in scheme_tree::tables(&settings.verifier) {
-            let Some(scheme) = Scheme::compile(table.fields(&report), settings) else {
+            let Some(scheme) = Scheme::compile(&table, settings, &report) else {
                 continue;
             };
             open_texts.extend(scheme.open_texts.0.iter().map(Regex::to_string));
@@ -70,7 +71,7 @@ impl Renewer {
             let Some(renewable) = scheme.renewable() else {
                 continue;
             };
-            let secrets = schemes::secrets(&table.fields(&report), settings);
+            let secrets = SchemeSettings::valid_keys(&table).secrets(settings);
 
             // Alternatives that differ only in their secrets are one scheme.
             let id = renewable.id;
@@ -114,7 +115,7 @@ impl Renewer {
         // handshake could no longer be recognized.
         let mut schemes = Vec::new();
         for table in &tables {
-            if let Some(mut scheme) = Scheme::compile(table.fields(&report), &settings)
+            if let Some(mut scheme) = Scheme::compile(table, &settings, &report)
                 && let Some(patterns) = &open_texts
             {
                 scheme.open_texts = OpenTexts(patterns.clone());

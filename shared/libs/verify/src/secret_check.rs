@@ -5,11 +5,12 @@
 //! in use only causes warnings ([`mistaken_secrets`]). Nothing is corrected or refused that could
 //! be genuine, and no message contains more of a secret than a well-known prefix.
 
-use crate::config::fields::{ValidationReport, texts};
+use crate::config::formats::texts;
 use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::presets::{Preset, WrongSecret, preset};
 use crate::request::selector::Selector;
+use crate::schemes::settings::SchemeSettings;
 use crate::{ExposeSecret as _, Secret, SettingsError, VerifierSettings, schemes};
 use regex::Regex;
 use serde_json::Value;
@@ -340,11 +341,10 @@ pub fn check_secret(verifier: &Value, secret: Secret) -> Result<CheckedSecret, S
 /// request, so [`crate::Verifier::compile`] includes these mistakes in its warnings.
 pub fn mistaken_secrets(settings: &VerifierSettings) -> Vec<SettingsError> {
     let tables = scheme_tree::tables(&settings.verifier);
-    let report = ValidationReport::default();
 
     let mut groups = vec![(sharing_tables(&tables), settings.secrets.clone())];
     for table in tables.iter().filter(|table| has_own_secrets(table)) {
-        let secrets = schemes::secrets(&table.fields(&report), settings);
+        let secrets = SchemeSettings::valid_keys(table).secrets(settings);
         groups.push((vec![table], secrets));
     }
 

@@ -2,14 +2,15 @@
 //! that strict receivers accept.
 
 use crate::SettingsError;
-use crate::config::fields::ValidationReport;
+use crate::config::report::ValidationReport;
 use crate::config::scheme_tree::{self, SchemeTree, Table};
 use crate::config::scheme_type::{SchemeType, SignatureType};
 use crate::config::settings::VerifierSettings;
 use crate::mask::locations::Locations;
 use crate::message::{Message, SigningChanges};
 use crate::request::{Request, RequestView};
-use crate::schemes::{self, Scheme};
+use crate::schemes::Scheme;
+use crate::schemes::settings::SchemeSettings;
 use crate::{Secret, SignError};
 use serde_json::{Value, json};
 
@@ -85,25 +86,25 @@ impl Signer {
     pub fn from_settings(settings: &VerifierSettings) -> Result<Self, Vec<SettingsError>> {
         let table = signing_table(&settings.verifier).map_err(|error| vec![error])?;
         let report = ValidationReport::default();
-        let fields = table.fields(&report);
+        let secrets = SchemeSettings::valid_keys(&table).secrets(settings);
 
-        let scheme = if schemes::secrets(&fields, settings).is_empty() {
+        let scheme = if secrets.is_empty() {
             report.error("secrets", "at least one is needed to sign requests");
             None
         } else if !has_shared_secret(&table) {
-            fields.error(
-                "type",
+            report.error(
+                table.key_path("type"),
                 "can only be signed by the provider, who has the private key",
             );
             None
         } else {
-            Scheme::compile(fields, settings)
+            Scheme::compile(&table, settings, &report)
         };
 
         let sha1_scheme = match (&scheme, sha1_table(&table)) {
             // This table is a variant of the main table, whose errors are already reported.
             (Some(_), Some(table)) => {
-                Scheme::compile(table.fields(&ValidationReport::default()), settings)
+                Scheme::compile(&table, settings, &ValidationReport::default())
             }
             _ => None,
         };
@@ -194,7 +195,7 @@ fn compile_alternatives(settings: &VerifierSettings, usual: &Table) -> Vec<Schem
         }
 
         let report = ValidationReport::default();
-        let scheme = Scheme::compile(table.fields(&report), settings);
+        let scheme = Scheme::compile(table, settings, &report);
         let (errors, _) = report.into_parts();
         if errors.is_empty() {
             alternatives.extend(scheme);

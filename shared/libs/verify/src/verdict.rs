@@ -1,6 +1,9 @@
 //! The result of verifying a request.
 
 use crate::Secret;
+use crate::config::formats::words;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::time::Duration;
@@ -74,7 +77,9 @@ pub enum Endpoint {
 }
 
 /// How to treat another request with the same id from this provider.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline, transform = words)]
 pub enum DuplicatePolicy {
     /// A duplicate only if the body is the same too, because some providers use one id for several
     /// events.
@@ -91,13 +96,6 @@ pub enum DuplicatePolicy {
 }
 
 impl DuplicatePolicy {
-    pub(super) const NAMES: [(&str, Self); 4] = [
-        ("same_body", Self::SameBody),
-        ("any_body", Self::AnyBody),
-        ("redelivery", Self::Redelivery),
-        ("signed_body", Self::SignedBody),
-    ];
-
     /// Whether requests with equal [`Dedupe::Ids`] can still be different events.
     pub(super) fn compares_content(self) -> bool {
         matches!(self, Self::SameBody | Self::Redelivery)
@@ -105,10 +103,12 @@ impl DuplicatePolicy {
 
     /// The value for `duplicates` in the configuration.
     pub fn as_str(self) -> &'static str {
-        Self::NAMES
-            .iter()
-            .find(|(_, policy)| *policy == self)
-            .map_or("", |(name, _)| name)
+        match self {
+            Self::SameBody => "same_body",
+            Self::AnyBody => "any_body",
+            Self::Redelivery => "redelivery",
+            Self::SignedBody => "signed_body",
+        }
     }
 }
 

@@ -4,8 +4,8 @@
 //! *table* is the settings of one scheme, before they are compiled.
 
 use crate::SettingsError;
-use crate::config::fields::{Fields, ValidationReport};
-use crate::config::responses::{self, Ack, RejectionResponse};
+use crate::config::report::ValidationReport;
+use crate::config::responses::{Ack, RejectionResponse};
 use crate::config::scheme_tree::{self, SchemeTree, Table};
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
@@ -15,9 +15,11 @@ use crate::presets::preset;
 use crate::request::selector::Selector;
 use crate::request::{Request, RequestView};
 use crate::schemes::renewable::{NotRenewable, Renewable};
-use crate::schemes::{self, Scheme, time_rule};
+use crate::schemes::settings::{BodySize, SchemeSettings};
+use crate::schemes::{Scheme, time_rule};
 use crate::secret_check::mistaken_secrets;
 use crate::verdict::{Endpoint, Reason, Rejection, SchemeSummary, Verdict, VerifiedEvent};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -49,19 +51,23 @@ impl Verifier {
     /// Compiles a source's settings.
     ///
     /// # Errors
-    /// All errors in the settings, each with its key path relative to the source.
+    /// The errors in the settings, each with its key path relative to the source. An error inside
+    /// a nested mapping hides those of keys that don't fit together.
     pub fn compile(settings: &VerifierSettings) -> Result<CompiledVerifier, Vec<SettingsError>> {
         let tree = scheme_tree::resolve(&settings.verifier).map_err(|error| vec![error])?;
         let report = ValidationReport::default();
         let tables = tree.leaves();
         let preset = tables.iter().find_map(|table| table.preset);
 
-        let ack = response_tables("ack", &tables, settings.ack.as_ref(), &report)
-            .fold(Ack::default_for(preset), Ack::read);
-        let reject = response_tables("reject", &tables, settings.reject.as_ref(), &report)
-            .fold(RejectionResponse::DEFAULT, RejectionResponse::read);
-        let body_size_limit = read_body_size_limit(&tables, &report);
-        let schemes = tree.convert(&|table| Scheme::compile(table.fields(&report), settings));
+        let ack = responses("ack", &tables, settings.ack.as_ref(), &report)
+            .fold(Ack::default_for(preset), |ack, more| {
+                ack.with(more, &report)
+            });
+        let reject = responses("reject", &tables, settings.reject.as_ref(), &report)
+            .fold(RejectionResponse::DEFAULT, RejectionResponse::with);
+        let body_size_limit =
+            read_first("body_size_limit", &tables, &report).map(|BodySize(bytes)| bytes);
+        let schemes = tree.convert(&|table| Scheme::compile(table, settings, &report));
 
         let needs_secret = report.needs_secret.get();
         let (errors, mut warnings) = report.into_parts();
@@ -237,32 +243,27 @@ fn credential_parameters(verifier: &Value) -> Vec<String> {
         .collect()
 }
 
-/// The fields of the first table that has this key.
-fn table_with<'a>(
+/// Reads a key that applies to the whole verifier, from the first table that has it.
+fn read_first<T: DeserializeOwned>(
     key: &str,
-    tables: &[&'a Table],
-    report: &'a ValidationReport,
-) -> Option<Fields<'a>> {
-    let table = tables.iter().find(|table| table.map.contains_key(key))?;
-    Some(table.fields(report))
+    tables: &[&Table],
+    report: &ValidationReport,
+) -> Option<T> {
+    let table = tables.iter().find(|table| table.has(key))?;
+    report.read(&table.key_path(key), &table.map[key])
 }
 
 /// The settings of the response `key` (`ack` or `reject`), in the order in which they apply: first
 /// the scheme's settings, then the source's, which override them one by one.
-fn response_tables<'a>(
+fn responses<T: DeserializeOwned>(
     key: &str,
-    tables: &[&'a Table],
-    of_source: Option<&'a Value>,
-    report: &'a ValidationReport,
-) -> impl Iterator<Item = Fields<'a>> {
-    let of_scheme = table_with(key, tables, report).and_then(|table| table.table(key));
-    let of_source = of_source.and_then(|value| Fields::from_value(key, value, report));
+    tables: &[&Table],
+    of_source: Option<&Value>,
+    report: &ValidationReport,
+) -> impl Iterator<Item = T> {
+    let of_scheme = read_first(key, tables, report);
+    let of_source = of_source.and_then(|value| report.read(key, value));
     [of_scheme, of_source].into_iter().flatten()
-}
-
-fn read_body_size_limit(tables: &[&Table], report: &ValidationReport) -> Option<u64> {
-    let key = "body_size_limit";
-    table_with(key, tables, report)?.typed(key, "must be a size such as 1MiB", responses::size)
 }
 
 /// Replaces each error about a secret with the likely mistake, if one is known.
@@ -533,7 +534,7 @@ fn age_limit(
         SchemeTree::FirstOf(tables) => tables
             .iter()
             .filter(|table| time_rule::reads_time(&table.map))
-            .map(|table| time_rule::read(&table.fields(report), settings).stale_after)
+            .map(|table| time_rule::read(table, settings, report).stale_after)
             .reduce(looser),
         SchemeTree::Any(parts) => parts.iter().filter_map(part_limit).reduce(looser),
         SchemeTree::All(parts) => parts.iter().filter_map(part_limit).reduce(stricter),
@@ -559,8 +560,7 @@ pub fn public_address(settings: &VerifierSettings, path: &str) -> Option<String>
         .find(|table| table.map.contains_key("url"))
         .or(tables.first())?;
 
-    let report = ValidationReport::default();
-    let address = schemes::address(&table.fields(&report), settings);
+    let address = SchemeSettings::valid_keys(table).address(settings).ok()?;
     if !address.is_known() {
         return None;
     }

@@ -1,22 +1,71 @@
 //! The responses to providers, for stored events and for rejected requests.
 
-use super::fields::Fields;
+use super::formats::{checked, status_in, without_null};
+use super::report::ValidationReport;
 use crate::verdict::Reason;
 use hooks_input::media_type::is_active_content;
-use serde_json::Value;
-use std::ops::RangeInclusive;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer};
 
 const NO_CONTENT: u16 = 204;
 
+/// Under `sources.<name>.ack`. Keys that you omit keep the scheme's values, unless the status is
+/// 204.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "ack", title = "Response to a stored event", transform = without_null)]
+pub struct AckSettings {
+    /// The HTTP status. A duplicate gets 200 instead of 202.
+    #[serde(deserialize_with = "ack_status")]
+    #[schemars(range(min = 200, max = 299))]
+    #[schemars(extend("x-otherwise" = "the preset's, or 202 without one"))]
+    status: Option<u16>,
+    /// The content type of `body`.
+    content_type: Option<String>,
+    /// The body, if the provider expects a particular one.
+    #[schemars(extend("x-otherwise" = "a short text"))]
+    body: Option<String>,
+}
+
+/// Under `sources.<name>.reject`. Keys that you omit keep the scheme's values.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "reject", title = "Response to a rejected request", transform = without_null)]
+pub struct RejectSettings {
+    /// The HTTP status. It cannot be 404 or 410, because providers then disable the endpoint.
+    #[serde(deserialize_with = "reject_status")]
+    #[schemars(range(min = 400, max = 599))]
+    #[schemars(extend("default" = RejectionResponse::DEFAULT.status, "not" = {"enum": [404, 410]}))]
+    status: Option<u16>,
+    /// The text of the response. Xero requires an empty one.
+    #[schemars(extend("x-otherwise" = "the reason, such as `bad_signature`"))]
+    body: Option<String>,
+}
+
+fn ack_status<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u16>, D::Error> {
+    let requirement = "must be from 200 to 299: providers retry after any other status";
+    checked(from, requirement, |status| status_in(status, 200..=299))
+}
+
+/// Does not allow 404, 410 and redirects, because providers disable endpoints that respond with
+/// them.
+fn reject_status<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u16>, D::Error> {
+    let requirement = "must be from 400 to 599, but not 404 or 410: providers disable endpoints \
+        that respond with those";
+    checked(from, requirement, |status| {
+        status_in(status, 400..=599).filter(|status| !matches!(status, 404 | 410))
+    })
+}
+
 /// Warns of a configured response header that the server overrides to protect browsers.
-pub(crate) fn warn_if_overridden(fields: &Fields<'_>, name: &str, value: &str) {
+pub(crate) fn warn_if_overridden(report: &ValidationReport, name: &str, value: &str) {
     let is_overridden = match name.to_ascii_lowercase().as_str() {
         "content-type" => is_active_content(value),
         "content-security-policy" | "set-cookie" => true,
         _ => false,
     };
     if is_overridden {
-        fields.report.warn(format!(
+        report.warn(format!(
             "the response header {name} is not sent as configured, because it could affect the \
              console in a browser; remove it"
         ));
@@ -45,17 +94,18 @@ impl Ack {
         }
     }
 
-    /// Overrides this response with `{status, content_type, body}`. Missing keys change nothing,
-    /// except that the status 204 replaces the whole response.
-    pub(crate) fn read(self, fields: Fields<'_>) -> Self {
-        let requirement = "must be from 200 to 299: providers retry after any other status";
-        let status = fields.typed("status", requirement, |status| in_range(status, 200..=299));
-        let content_type = fields.text("content_type").map(str::to_owned);
-        let body = fields.text("body").map(|text| text.as_bytes().to_vec());
+    /// Overrides this response. Missing keys change nothing, except that the status 204 replaces
+    /// the whole response.
+    pub(crate) fn with(self, settings: AckSettings, report: &ValidationReport) -> Self {
+        let AckSettings {
+            status,
+            content_type,
+            body,
+        } = settings;
+        let body = body.map(String::into_bytes);
         if let Some(content_type) = &content_type {
-            warn_if_overridden(&fields, "Content-Type", content_type);
+            warn_if_overridden(report, "Content-Type", content_type);
         }
-        fields.finish();
 
         // A 204 has no body. If it still had a content type, Supabase would try to parse one.
         if status == Some(NO_CONTENT) {
@@ -74,13 +124,6 @@ impl Ack {
     }
 }
 
-/// Reads an HTTP status code. `None` if it is outside the range.
-pub(crate) fn in_range(status: &Value, range: RangeInclusive<u16>) -> Option<u16> {
-    u16::try_from(status.as_u64()?)
-        .ok()
-        .filter(|status| range.contains(status))
-}
-
 /// The response to a rejected request.
 #[derive(Debug)]
 pub(crate) struct RejectionResponse {
@@ -95,20 +138,11 @@ impl RejectionResponse {
         body: None,
     };
 
-    /// Overrides this response with `{status, body}`. Missing keys change nothing. Does not allow
-    /// 404, 410 and redirects, because providers disable endpoints that respond with them.
-    pub(crate) fn read(self, fields: Fields<'_>) -> Self {
-        let requirement = "must be from 400 to 599, but not 404 or 410: providers disable \
-            endpoints that respond with those";
-        let status = fields.typed("status", requirement, |status| {
-            in_range(status, 400..=599).filter(|status| !matches!(status, 404 | 410))
-        });
-        let body = fields.text("body").map(str::to_owned);
-        fields.finish();
-
+    /// Overrides this response. Missing keys change nothing.
+    pub(crate) fn with(self, settings: RejectSettings) -> Self {
         Self {
-            status: status.unwrap_or(self.status),
-            body: body.or(self.body),
+            status: settings.status.unwrap_or(self.status),
+            body: settings.body.or(self.body),
         }
     }
 
@@ -119,18 +153,4 @@ impl RejectionResponse {
             _ => self.status,
         }
     }
-}
-
-/// Reads a size in bytes from a number, or from a text such as `1MiB`.
-pub(crate) fn size(value: &Value) -> Option<u64> {
-    let text = match value {
-        Value::Number(number) => return number.as_u64(),
-        Value::String(text) => text,
-        _ => return None,
-    };
-
-    text.trim()
-        .parse()
-        .ok()
-        .map(|bytesize::ByteSize(bytes)| bytes)
 }

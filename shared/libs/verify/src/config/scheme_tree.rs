@@ -2,10 +2,13 @@
 //! scheme. Looks up presets, applies the keys that override a preset, and distinguishes lists of
 //! alternatives from combinations (`combine: all` or `any`).
 
-use super::fields::{Fields, ValidationReport};
+use super::formats::words;
 use super::scheme_type::{PUBLISH, SchemeType};
 use crate::SettingsError;
 use crate::presets::{self, override_keys};
+use hooks_input::settings::Reader;
+use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Map, Value};
 
 /// The maximum nesting depth of combinations.
@@ -20,6 +23,27 @@ pub(crate) enum SchemeTree<T> {
     All(Vec<Self>),
     /// One success is enough.
     Any(Vec<Self>),
+}
+
+/// Under `sources.<name>.verifier`, instead of the keys above.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "combination", title = "Combined verifiers")]
+#[schemars(extend("x-level" = "advanced"))]
+pub(crate) struct Combination<Verifier> {
+    /// Whether every part must accept a request, or one is enough.
+    combine: Combine,
+    /// The parts, at least two.
+    #[schemars(length(min = 2), title = "list of [verifiers](#verifier)")]
+    of: Vec<Verifier>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline, transform = words)]
+enum Combine {
+    All,
+    Any,
 }
 
 /// The settings of one scheme, and where they come from.
@@ -55,8 +79,14 @@ impl Table {
         self.map.get("type").and_then(SchemeType::from_value)
     }
 
-    pub(crate) fn fields<'a>(&'a self, report: &'a ValidationReport) -> Fields<'a> {
-        Fields::new(self.path.as_str(), &self.map, report)
+    /// Whether the key is written, even with an invalid value.
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.map.contains_key(key)
+    }
+
+    /// The whole path of one of the table's keys, for errors.
+    pub(crate) fn key_path(&self, key: &str) -> String {
+        format!("{}.{key}", self.path)
     }
 }
 
@@ -118,7 +148,9 @@ fn resolve_at(value: &Value, path: &str, depth: usize) -> Result<SchemeTree<Tabl
 
     match value {
         Value::String(name) => resolve_name(name, path),
-        Value::Object(map) if map.contains_key("combine") => resolve_combination(map, path, depth),
+        Value::Object(map) if map.contains_key("combine") => {
+            resolve_combination(value, path, depth)
+        }
         Value::Object(map) => resolve_table(map, path),
         Value::Array(list) if !list.is_empty() => {
             resolve_alternatives(list, path, depth).map(SchemeTree::FirstOf)
@@ -190,42 +222,30 @@ fn resolve_table(map: &Map<String, Value>, path: &str) -> Result<SchemeTree<Tabl
 
 /// Resolves `{combine: all|any, of: […]}`.
 fn resolve_combination(
-    map: &Map<String, Value>,
+    value: &Value,
     path: &str,
     depth: usize,
 ) -> Result<SchemeTree<Table>, SettingsError> {
-    let unknown_key = map
-        .keys()
-        .find(|key| !matches!(key.as_str(), "combine" | "of"));
-    if let Some(other) = unknown_key {
-        return Err(SettingsError::new(
-            format!("{path}.{other}"),
-            "is not a key of a combination; valid keys here: combine, of",
-        ));
-    }
-
-    let verifiers = map.get("of").and_then(Value::as_array);
-    let Some(verifiers) = verifiers.filter(|list| list.len() > 1) else {
+    let Combination::<Value> { combine, of } = Reader::STRICT
+        .read(path, value)
+        .map_err(|error| SettingsError::new(error.field, error.message))?;
+    if of.len() < 2 {
         return Err(SettingsError::new(
             format!("{path}.of"),
             "must be a list of at least two verifiers",
         ));
-    };
+    }
 
-    let parts = verifiers
+    let parts = of
         .iter()
         .enumerate()
         .map(|(number, part)| resolve_at(part, &format!("{path}.of[{number}]"), depth + 1))
         .collect::<Result<_, SettingsError>>()?;
 
-    match map.get("combine").and_then(Value::as_str) {
-        Some("all") => Ok(SchemeTree::All(parts)),
-        Some("any") => Ok(SchemeTree::Any(parts)),
-        _ => Err(SettingsError::new(
-            format!("{path}.combine"),
-            "must be all or any",
-        )),
-    }
+    Ok(match combine {
+        Combine::All => SchemeTree::All(parts),
+        Combine::Any => SchemeTree::Any(parts),
+    })
 }
 
 #[cfg(test)]

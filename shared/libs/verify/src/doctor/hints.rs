@@ -2,13 +2,14 @@
 //! hint states a fact about the request, and suggests what it may mean.
 
 use super::{Case, Hypothesis, provider, scheme};
-use crate::config::fields::{ValidationReport, texts};
+use crate::config::formats::texts;
 use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::presets::{preset, presets};
 use crate::request::RequestView;
 use crate::request::selector::{Selector, peek_first};
-use crate::schemes::timestamp::{TimeUnit, storable};
+use crate::schemes::settings::SchemeSettings;
+use crate::schemes::timestamp::{TimeLocation, TimeUnit, storable};
 use crate::verdict::{Reason, Rejection, Verdict};
 use time::Duration;
 
@@ -363,14 +364,15 @@ fn is_text(body: &[u8]) -> bool {
 
 /// Whether a timestamp looks like milliseconds where the scheme expects seconds.
 fn is_in_milliseconds(table: &Table, view: &RequestView<'_>) -> bool {
-    let report = ValidationReport::default();
-    let Some(timestamp) = table.fields(&report).table("timestamp") else {
+    let timestamp = SchemeSettings::valid_keys(table)
+        .timestamp
+        .unwrap_or_default();
+    let TimeLocation::Selectors(selectors) = timestamp.from else {
         return false;
     };
 
-    let selectors = timestamp.parsed("from", Selector::parse);
     let value = peek_first(&selectors, view).unwrap_or_default();
     let is_time = value.len() == MILLISECOND_DIGITS
         && TimeUnit::Millis.read(&value).and_then(storable).is_some();
-    is_time && matches!(timestamp.text("unit"), None | Some("s"))
+    is_time && timestamp.unit == TimeUnit::Seconds
 }

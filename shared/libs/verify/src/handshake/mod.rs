@@ -4,9 +4,11 @@
 mod compile;
 mod open_texts;
 mod response;
+mod settings;
 
-pub(crate) use compile::read;
+pub(crate) use compile::HandshakeContext;
 pub(crate) use open_texts::OpenTexts;
+pub(crate) use settings::HandshakeSettings;
 
 use crate::ExposeSecret as _;
 use crate::Secret;
@@ -25,8 +27,6 @@ pub(crate) struct HandshakeRule {
     /// Whether the request must pass verification before it gets the response.
     pub(crate) signed: bool,
     accept: Vec<AcceptRule>,
-    /// The key path of `accept`, for errors.
-    accept_path: String,
     /// The query parameter that must equal `verify_token`, if any.
     token_check: Option<String>,
     /// Whether the handshake is accepted only while the source has no secret, or until
@@ -46,7 +46,7 @@ pub(crate) struct HandshakeRule {
 }
 
 /// One entry of `accept`: a pattern that a value of the request must match.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct AcceptRule {
     selector: Selector,
     pattern: Regex,
@@ -55,7 +55,7 @@ struct AcceptRule {
 }
 
 /// The conditions that identify a handshake. A request must meet all of them.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct HandshakeTrigger {
     method: Option<String>,
     query: Option<String>,
@@ -64,7 +64,7 @@ struct HandshakeTrigger {
 }
 
 /// A value that a request must have to be a certain handshake.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct ValueCondition {
     selector: Selector,
     /// The exact text. If `None`, the value only has to be present.

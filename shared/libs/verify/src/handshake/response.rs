@@ -1,8 +1,6 @@
 //! The response to a handshake: a template filled with values from the request.
 
 use crate::SettingsError;
-use crate::config::fields::Fields;
-use crate::config::responses::{in_range, warn_if_overridden};
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::MacKey;
 use crate::request::RequestView;
@@ -30,8 +28,8 @@ type ResponseHeader = (String, String);
 #[derive(Debug)]
 pub(crate) struct ResponseTemplate {
     pub(crate) status: u16,
-    headers: Vec<(String, Vec<ResponsePiece>)>,
-    body: Vec<ResponsePiece>,
+    pub(super) headers: Vec<(String, Vec<ResponsePiece>)>,
+    pub(super) body: Vec<ResponsePiece>,
 }
 
 /// How echoed values are escaped.
@@ -42,8 +40,8 @@ enum Escaping {
 }
 
 /// A piece of a template: literal text or a placeholder.
-#[derive(Debug)]
-enum ResponsePiece {
+#[derive(Debug, Clone)]
+pub(super) enum ResponsePiece {
     Text(String),
     /// A value from the request, or `otherwise` if there is none.
     Echo {
@@ -58,33 +56,6 @@ enum ResponsePiece {
 }
 
 impl ResponseTemplate {
-    pub(crate) fn read(table: &Fields<'_>) -> Option<Self> {
-        let Some(respond) = table.table("respond") else {
-            table.error("respond", "must define the response");
-            return None;
-        };
-
-        let status = respond.typed("status", "must be a number from 200 to 299", |status| {
-            in_range(status, 200..=299)
-        });
-        let headers = respond.entries("headers", "must be a mapping", |name, value| {
-            let template = value.as_str().ok_or("each value must be a string")?;
-            warn_if_overridden(table, name, template);
-            Ok((name.to_owned(), parse_template(template)?))
-        });
-
-        let body = parse_template(respond.text("body").unwrap_or_default())
-            .map_err(|message| respond.error("body", message))
-            .ok()?;
-        respond.finish();
-
-        Some(Self {
-            status: status.unwrap_or(200),
-            headers,
-            body,
-        })
-    }
-
     fn parts(&self) -> impl Iterator<Item = &ResponsePiece> {
         self.body
             .iter()
@@ -194,7 +165,8 @@ pub(super) fn is_safe_to_echo(text: &str) -> bool {
     !text.is_empty() && text.len() <= MAX_ECHO_BYTES && !text.chars().any(char::is_control)
 }
 
-fn parse_template(text: &str) -> Result<Vec<ResponsePiece>, SettingsError> {
+/// Parses the template of a body or a header.
+pub(super) fn parse_template(text: &str) -> Result<Vec<ResponsePiece>, SettingsError> {
     let mut parts = Vec::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('{') {

@@ -1,12 +1,7 @@
 //! The signature algorithms, each with its keys.
 
 use super::encoding::Encoding;
-use super::mac::{Hash, MacKey, Sink};
-use super::spec::{KeyEncoding, KeySpec};
-use crate::ExposeSecret as _;
-use crate::config::fields::config_name;
-use crate::config::scheme_type::SignatureType;
-use crate::schemes::check::CompileContext;
+use super::mac::{MacKey, Sink};
 use crate::verdict::Rejection;
 use ed25519_dalek::VerifyingKey as Ed25519Key;
 use p256::ecdsa::signature::hazmat::PrehashVerifier as _;
@@ -15,10 +10,6 @@ use p256::pkcs8::DecodePublicKey as _;
 use sha2::{Digest as _, Sha256};
 use subtle::{Choice, ConstantTimeEq as _};
 use zeroize::Zeroizing;
-
-/// An HMAC key that is shorter than this causes a warning, because it can be guessed. Standard
-/// Webhooks asks for 24 to 64 bytes.
-const SHORT_KEY_BYTES: usize = 16;
 
 /// Bodies up to this size are checked against every secret even after a match, so that timing does
 /// not reveal which secret matched. For larger bodies the extra passes cost too much.
@@ -39,67 +30,12 @@ pub(crate) enum Algorithm {
 /// One secret of [`Algorithm::Shared`].
 #[derive(Debug)]
 pub(crate) struct SharedKey {
-    mac: MacKey,
+    pub(crate) mac: MacKey,
     /// The value of `{secret}` in the signed text. Empty for an HMAC, whose key is in `mac`.
-    secret: Zeroizing<Vec<u8>>,
+    pub(crate) secret: Zeroizing<Vec<u8>>,
 }
 
 impl Algorithm {
-    /// Reads the algorithm and its keys. `kind` is the table's `type`.
-    pub(crate) fn compile(kind: SignatureType, context: &CompileContext<'_>) -> Option<Self> {
-        let fields = context.fields;
-        let hash = fields
-            .one_of("algorithm", &Hash::NAMES)
-            .unwrap_or(Hash::Sha256);
-        let hash_name = config_name(&Hash::NAMES, hash).to_uppercase();
-
-        let spec = KeySpec::read(fields);
-        reject_wrong_key_kind(kind, context);
-        if spec.encoding == KeyEncoding::Jwk {
-            fields.error("key", "`jwk` is for type jws");
-            return None;
-        }
-
-        let not_public = || "is not a public key of this type".into();
-        Some(match kind {
-            SignatureType::Hmac => {
-                let keys = context.keys(&spec, |key| {
-                    if key.len() < SHORT_KEY_BYTES {
-                        fields
-                            .report
-                            .warn(format!("a secret is shorter than {SHORT_KEY_BYTES} bytes"));
-                    }
-                    Ok(SharedKey {
-                        mac: MacKey::new(hash, &key),
-                        secret: Zeroizing::default(),
-                    })
-                });
-                Self::Shared {
-                    name: format!("HMAC-{hash_name}"),
-                    keys,
-                }
-            }
-            SignatureType::Hash => {
-                let keys = context.keys(&spec, |secret| {
-                    Ok(SharedKey {
-                        mac: MacKey::without_key(hash),
-                        secret,
-                    })
-                });
-                Self::Shared {
-                    name: format!("plain {hash_name}"),
-                    keys,
-                }
-            }
-            SignatureType::Ed25519 => {
-                Self::Ed25519(context.keys(&spec, |key| ed25519_key(&key).ok_or_else(not_public)))
-            }
-            SignatureType::EcdsaP256 => {
-                Self::EcdsaP256(context.keys(&spec, |key| p256_key(&key).ok_or_else(not_public)))
-            }
-        })
-    }
-
     pub(crate) fn name(&self) -> &str {
         match self {
             Self::Shared { name, .. } => name,
@@ -197,29 +133,8 @@ fn pairs<'p, K>(
         .flat_map(move |key| candidates.iter().map(move |candidate| (key, candidate)))
 }
 
-/// Reports an error for a public key where a shared secret is needed, and vice versa.
-///
-/// If a public key were used as a shared secret, anyone could sign.
-fn reject_wrong_key_kind(kind: SignatureType, context: &CompileContext<'_>) {
-    let (wrong_prefix, message) = match kind {
-        SignatureType::Hmac | SignatureType::Hash => (
-            "whpk_",
-            "is a public key (whpk_), which cannot be used as a shared secret",
-        ),
-        SignatureType::Ed25519 | SignatureType::EcdsaP256 => (
-            "whsec_",
-            "is a shared secret (whsec_), where a public key is needed",
-        ),
-    };
-
-    for (number, secret) in context.secrets.iter().enumerate() {
-        if secret.expose_secret().starts_with(wrong_prefix) {
-            context.secret_error(number, message);
-        }
-    }
-}
-
-fn ed25519_key(bytes: &[u8]) -> Option<Ed25519Key> {
+/// Reads the 32 bytes of a public key. `None` for a weak key.
+pub(crate) fn ed25519_key(bytes: &[u8]) -> Option<Ed25519Key> {
     let key = Ed25519Key::from_bytes(bytes.try_into().ok()?).ok()?;
     if key.is_weak() {
         return None;
@@ -228,7 +143,7 @@ fn ed25519_key(bytes: &[u8]) -> Option<Ed25519Key> {
 }
 
 /// Reads SubjectPublicKeyInfo as DER bytes, DER in base64 (as SendGrid shows it) or PEM.
-fn p256_key(bytes: &[u8]) -> Option<P256Key> {
+pub(crate) fn p256_key(bytes: &[u8]) -> Option<P256Key> {
     if let Ok(key) = P256Key::from_public_key_der(bytes) {
         return Some(key);
     }

@@ -1,6 +1,9 @@
 //! Text encodings of signatures and keys.
 
+use crate::config::formats::words;
 use base64::engine::{DecodePaddingMode, Engine, GeneralPurpose, GeneralPurposeConfig};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
 /// Standard base64 with optional padding. Stray bits after the last byte are rejected, so that a
@@ -10,20 +13,28 @@ const STANDARD: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Default,
+    derive_more::Display,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline, transform = words)]
 pub(crate) enum Encoding {
+    #[default]
     Hex,
     Base64,
     Base64Url,
 }
 
 impl Encoding {
-    pub(crate) const NAMES: [(&str, Self); 3] = [
-        ("hex", Self::Hex),
-        ("base64", Self::Base64),
-        ("base64url", Self::Base64Url),
-    ];
-
     /// Decodes a text, or returns `None` if it is not in this encoding.
     ///
     /// Hex accepts both cases. Base64 accepts the standard alphabet, and base64url both alphabets.

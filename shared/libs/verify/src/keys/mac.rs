@@ -1,14 +1,31 @@
 //! Digests and HMACs whose hash function is chosen by the configuration.
 
+use crate::config::formats::words;
 use hmac::digest::{FixedOutput, Update};
 use hmac::{Hmac, KeyInit};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sha1::Sha1;
 use sha2::{Sha256, Sha384, Sha512};
 use std::sync::Arc;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Default,
+    derive_more::Display,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline, transform = words)]
 pub(crate) enum Hash {
     Sha1,
+    #[default]
     Sha256,
     Sha384,
     Sha512,
@@ -27,13 +44,6 @@ type Digest = dyn Fn(&mut dyn FnMut(&mut Sink<'_>)) -> Vec<u8> + Send + Sync;
 pub(crate) struct MacKey(Arc<Digest>);
 
 impl Hash {
-    pub(crate) const NAMES: [(&str, Self); 4] = [
-        ("sha1", Self::Sha1),
-        ("sha256", Self::Sha256),
-        ("sha384", Self::Sha384),
-        ("sha512", Self::Sha512),
-    ];
-
     pub(crate) fn digest(self, bytes: &[u8]) -> Vec<u8> {
         MacKey::without_key(self).digest(bytes)
     }

@@ -2,72 +2,66 @@
 
 use super::encoding::Encoding;
 use super::mac::Hash;
-use crate::config::fields::{Fields, config_name};
+use crate::config::formats::{Strings, without_null, words};
 use crate::{ExposeSecret as _, Secret, SettingsError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-/// The `key` table of a scheme: the steps that turn a secret into a key.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Under `verifier.key`.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(rename = "key", title = "Key derivation", transform = without_null)]
+#[schemars(extend("x-level" = "advanced"))]
 pub(crate) struct KeySpec {
-    /// The prefixes to remove. Only the first that matches is removed.
+    /// Prefixes to remove from the secret, such as `whsec_`.
+    #[schemars(with = "Strings")]
     strip_prefix: Vec<String>,
+    /// The encoding of the secret. `jwk` is for `jws` with `ES256`.
     pub(crate) encoding: KeyEncoding,
-    /// If set, the decoded secret is hashed with this function, and the digest is the key.
+    /// Uses this digest of the secret as the key.
     hash: Option<Hash>,
     /// Whether the secret could also be used as plain text, as for an HMAC but not for a public
     /// key. If so, a decoding error suggests using it as text.
+    #[serde(skip)]
     may_be_text: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline, transform = words)]
 pub(crate) enum KeyEncoding {
-    Text,
-    Bytes(Encoding),
+    #[default]
+    Utf8,
+    Base64,
+    Hex,
     /// Base64 if the secret has the prefix, otherwise plain text (OpenAI).
     Base64IfPrefixed,
+    /// A public key as a JSON Web Key (RFC 7517).
     Jwk,
-}
-
-impl KeyEncoding {
-    const NAMES: [(&str, Self); 5] = [
-        ("utf8", Self::Text),
-        ("base64", Self::Bytes(Encoding::Base64)),
-        ("hex", Self::Bytes(Encoding::Hex)),
-        ("base64_if_prefixed", Self::Base64IfPrefixed),
-        ("jwk", Self::Jwk),
-    ];
 }
 
 impl KeySpec {
     pub(crate) const TEXT: Self = Self {
         strip_prefix: Vec::new(),
-        encoding: KeyEncoding::Text,
+        encoding: KeyEncoding::Utf8,
         hash: None,
         may_be_text: false,
     };
 
     pub(crate) fn hex() -> Self {
         Self {
-            encoding: KeyEncoding::Bytes(Encoding::Hex),
+            encoding: KeyEncoding::Hex,
             ..Self::TEXT
         }
     }
 
-    pub(crate) fn read(fields: &Fields<'_>) -> Self {
-        let Some(table) = fields.table("key") else {
-            return Self::TEXT;
-        };
-
-        let spec = Self {
-            strip_prefix: table.owned_texts("strip_prefix"),
-            encoding: table
-                .one_of("encoding", &KeyEncoding::NAMES)
-                .unwrap_or(KeyEncoding::Text),
-            hash: table.one_of("hash", &Hash::NAMES),
-            may_be_text: fields.text("type") == Some("hmac"),
-        };
-        table.finish();
-        spec
+    /// The same steps for the key of an HMAC.
+    pub(crate) fn for_hmac(&self) -> Self {
+        Self {
+            may_be_text: true,
+            ..self.clone()
+        }
     }
 
     /// Decodes a secret into the key's bytes. The error never contains any part of the secret.
@@ -83,8 +77,9 @@ impl KeySpec {
         }
 
         let encoding = match self.encoding {
-            KeyEncoding::Text | KeyEncoding::Jwk => None,
-            KeyEncoding::Bytes(encoding) => Some(encoding),
+            KeyEncoding::Utf8 | KeyEncoding::Jwk => None,
+            KeyEncoding::Base64 => Some(Encoding::Base64),
+            KeyEncoding::Hex => Some(Encoding::Hex),
             KeyEncoding::Base64IfPrefixed if stripped.is_some() => Some(Encoding::Base64),
             KeyEncoding::Base64IfPrefixed => None,
         };
@@ -105,13 +100,10 @@ impl KeySpec {
     }
 
     fn decoding_error(&self, encoding: Encoding) -> String {
+        let name = encoding.to_string().to_lowercase();
         let problem = match self.strip_prefix.as_slice() {
-            [] => format!("is not {}", config_name(&Encoding::NAMES, encoding)),
-            prefixes => format!(
-                "is not {} after its prefix ({})",
-                config_name(&Encoding::NAMES, encoding),
-                prefixes.join(" or ")
-            ),
+            [] => format!("is not {name}"),
+            prefixes => format!("is not {name} after its prefix ({})", prefixes.join(" or ")),
         };
         if !self.may_be_text {
             return problem;
@@ -144,10 +136,7 @@ mod tests {
 
     #[test]
     fn prefix_is_removed_once_and_is_case_sensitive() {
-        let base64 = spec(
-            &["v1,whsec_", "whsec_"],
-            KeyEncoding::Bytes(Encoding::Base64),
-        );
+        let base64 = spec(&["v1,whsec_", "whsec_"], KeyEncoding::Base64);
 
         for good in ["a2V5", "whsec_a2V5", "v1,whsec_a2V5"] {
             assert_eq!(

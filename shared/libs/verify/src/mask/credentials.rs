@@ -4,7 +4,7 @@
 //!
 //! A *table* is the settings of one of the verifier's schemes.
 
-use crate::config::fields::texts;
+use crate::config::formats::texts;
 use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::presets::presets;

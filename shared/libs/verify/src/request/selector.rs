@@ -6,6 +6,8 @@ use super::json::{self, Json};
 use crate::request::RequestView;
 use crate::verdict::Rejection;
 use crate::{SettingsError, SignError};
+use hooks_input::settings::parsed;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::fmt;
@@ -40,6 +42,12 @@ impl fmt::Display for Selector {
             Self::Json(pointer) => write!(f, "JSON field {}", pointer.text),
             Self::Claim(name) => write!(f, "claim {name}"),
         }
+    }
+}
+
+impl<'de> Deserialize<'de> for Selector {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        parsed(from, Self::parse)
     }
 }
 

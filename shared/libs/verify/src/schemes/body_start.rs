@@ -2,33 +2,34 @@
 //! query of Shopify's OAuth redirect. Whoever has such a signature could send that text as a body
 //! (shared/docs/adr/0064-other-signed-texts.md).
 
-use crate::config::fields::Fields;
 use crate::verdict::Rejection;
+use hooks_input::settings::parsed;
 use regex::bytes::{Regex, RegexBuilder};
+use serde::{Deserialize, Deserializer};
 
-const KEY: &str = "body_begins";
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The maximum size of a compiled pattern. A description of a few bytes needs far less.
 const MAX_PATTERN_BYTES: usize = 64 << 10;
 
 /// How the bodies of a provider's events begin.
-#[derive(Debug)]
-pub(super) struct BodyStart(Regex);
+#[derive(Debug, Clone)]
+pub(crate) struct BodyStart(Regex);
+
+impl<'de> Deserialize<'de> for BodyStart {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        parsed(from, Self::parse)
+    }
+}
 
 impl BodyStart {
-    /// Reads a table's `body_begins`. `None` if the key is missing or invalid.
-    pub(super) fn read(fields: &Fields<'_>) -> Option<Self> {
-        let pattern = fields.text(KEY)?;
-        let compiled = RegexBuilder::new(&format!("^(?:{pattern})"))
+    fn parse(pattern: &str) -> Result<Self, &'static str> {
+        RegexBuilder::new(&format!("^(?:{pattern})"))
             .unicode(false)
             .size_limit(MAX_PATTERN_BYTES)
-            .build();
-
-        if compiled.is_err() {
-            fields.error(KEY, "must be a short regular expression, such as '[{<]'");
-        }
-        compiled.ok().map(Self)
+            .build()
+            .map(Self)
+            .map_err(|_| "must be a short regular expression, such as '[{<]'")
     }
 
     /// Rejects a body that begins in another way. The rest isn't parsed, because a provider's own

@@ -2,8 +2,10 @@
 //! and the input from which a check is compiled. A *table* is the settings of one scheme.
 
 use super::renewable::{NotRenewable, RenewedSignature};
-use super::timestamp::{TimeLimits, TimeUnit};
-use crate::config::fields::Fields;
+use super::settings::SchemeSettings;
+use super::timestamp::{TimeLimits, TimeLocation, TimeUnit};
+use crate::config::report::ValidationReport;
+use crate::config::scheme_tree::Table;
 use crate::config::settings::VerifierSettings;
 use crate::handshake::OpenTexts;
 use crate::keys::spec::KeySpec;
@@ -184,16 +186,31 @@ pub(crate) struct Coverage {
 /// Everything that is needed to compile the check of one table.
 pub(crate) struct CompileContext<'a> {
     pub(crate) settings: &'a VerifierSettings,
-    pub(crate) fields: &'a Fields<'a>,
+    /// The scheme as it is written.
+    pub(crate) table: &'a Table,
+    /// The valid keys of `table`.
+    pub(crate) scheme: &'a SchemeSettings,
+    pub(crate) report: &'a ValidationReport,
     pub(crate) secrets: &'a [Secret],
     pub(crate) address: &'a PublicUrl,
     pub(crate) time: &'a TimeRule,
-    pub(crate) id: &'a [Selector],
     /// Whether the provider will send the secret in a handshake.
     pub(crate) awaits_secret: bool,
 }
 
 impl CompileContext<'_> {
+    /// Reports an error at one of the table's keys.
+    pub(crate) fn error(&self, key: &str, message: impl ToString) {
+        self.report.error(self.table.key_path(key), message);
+    }
+
+    /// Reports an error if the key is not written.
+    pub(crate) fn require(&self, key: &str, message: &str) {
+        if !self.table.has(key) {
+            self.error(key, message);
+        }
+    }
+
     /// Turns all secrets into signing keys. Reports an error for each invalid secret, and another
     /// if a required secret is missing.
     pub(crate) fn keys<K>(
@@ -214,8 +231,7 @@ impl CompileContext<'_> {
     }
 
     pub(crate) fn secret_error(&self, number: usize, message: impl ToString) {
-        self.fields
-            .report
+        self.report
             .error(secret_path(number, self.secrets.len()), message);
     }
 
@@ -224,15 +240,14 @@ impl CompileContext<'_> {
     pub(crate) fn accepts_missing_secret(&self) -> bool {
         let may_wait = self.secrets.is_empty() && self.settings.secret_is_optional;
         if may_wait {
-            self.fields.report.needs_secret.set(true);
+            self.report.needs_secret.set(true);
         }
         may_wait
     }
 
     fn require_secret(&self) {
         if self.secrets.is_empty() && !self.awaits_secret && !self.accepts_missing_secret() {
-            self.fields
-                .report
+            self.report
                 .error("secrets", "this scheme needs at least one secret");
         }
     }
@@ -262,13 +277,4 @@ pub(crate) struct TimeRule {
     /// Whether `max_age` was chosen to cover retries that keep their first time, so that duplicates
     /// must be detected for as long (shared/docs/adr/0035-late-retries.md).
     pub(crate) accepts_late_retries: bool,
-}
-
-/// Where a request has its signed time.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum TimeLocation {
-    Nowhere,
-    /// In the signature header itself.
-    Signature,
-    Selectors(Vec<Selector>),
 }

@@ -1,18 +1,19 @@
 //! Builds a [`Scheme`] from its settings, and reports settings that don't fit together.
 
-use super::body_start::BodyStart;
-use super::check::{Check, CompileContext, SignsUrl, TimeLocation};
-use super::event_type::EventTypeLocation;
+use super::check::{Check, CompileContext, SignsUrl};
 use super::renewable::{NotRenewable, Renewable};
+use super::settings::SchemeSettings;
 use super::signed_parts::SignedParts;
+use super::timestamp::TimeLocation;
 use super::{Scheme, basic, jws, signature, special, time_rule, token};
 use crate::Secret;
-use crate::config::fields::Fields;
+use crate::config::report::ValidationReport;
+use crate::config::scheme_tree::Table;
 use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
-use crate::handshake::{self, OpenTexts};
+use crate::handshake::{HandshakeContext, HandshakeRule, OpenTexts};
 use crate::request::public_url::PublicUrl;
-use crate::request::selector::{self, Selector};
+use crate::request::selector::Selector;
 use crate::verdict::DuplicatePolicy;
 use time::Duration;
 
@@ -20,99 +21,129 @@ use time::Duration;
 const MAX_SECRETS: usize = 10;
 
 impl Scheme {
-    /// Compiles one table. Returns `None` if it is invalid; the report has the reasons.
-    pub(crate) fn compile(fields: Fields<'_>, settings: &VerifierSettings) -> Option<Self> {
-        let secrets = secrets(&fields, settings);
+    /// Compiles one table. It is valid only if the report gets no error.
+    pub(crate) fn compile(
+        table: &Table,
+        settings: &VerifierSettings,
+        report: &ValidationReport,
+    ) -> Option<Self> {
+        let scheme = SchemeSettings::read(table, report)?;
+        let secrets = scheme.secrets(settings);
         if secrets.len() > MAX_SECRETS {
-            fields.report.error(
+            report.error(
                 "secrets",
                 format!("must have at most {MAX_SECRETS} entries"),
             );
         }
 
-        let address = address(&fields, settings);
-        let time = time_rule::read(&fields, settings);
-        let id = fields.parsed("id", Selector::parse);
-        let challenges = handshake::read(&fields, settings, &secrets);
+        let address = scheme.address(settings).unwrap_or_else(|message| {
+            match scheme.url {
+                Some(_) => report.error(table.key_path("url"), message),
+                None => report.error("public_url", message),
+            }
+            PublicUrl::Unset
+        });
+        let time = time_rule::compile(scheme.timestamp.as_ref(), settings, report);
+        let challenges = handshakes(&scheme, settings, &secrets, report);
         let awaits_secret = challenges.iter().any(|rule| rule.store_secret.is_some());
 
         let context = CompileContext {
             settings,
-            fields: &fields,
+            table,
+            scheme: &scheme,
+            report,
             secrets: &secrets,
             address: &address,
             time: &time,
-            id: &id,
             awaits_secret,
         };
-        let check = compile_check(&context);
+        let check = compile_check(&context)?;
         if secrets.is_empty() && awaits_secret {
-            fields
-                .report
-                .warn("no secret yet: the source waits for the provider's handshake");
+            report.warn("no secret yet: the source waits for the provider's handshake");
         }
 
-        // An invalid check counts as signing the body, so that it causes no further errors.
-        let signs_body = match &check {
-            Some(check) => check.coverage().body_warning.is_none(),
-            None => true,
-        };
-
-        let mut open_texts = OpenTexts::default();
-        for rule in &challenges {
-            open_texts
-                .0
-                .extend(rule.open_texts(signs_body, fields.report));
-        }
-        if let Some(check) = &check {
-            open_texts.0.extend(check.open_text());
-        }
-
-        let duplicate_policy = fields.one_of("duplicates", &DuplicatePolicy::NAMES);
-        let mut scheme = check.map(|check| Self {
-            has_one_time_token: has_one_time_token(check.as_ref(), duplicate_policy),
+        let mut compiled = Self {
+            open_texts: open_texts(&context, check.as_ref(), &challenges),
+            has_one_time_token: has_one_time_token(check.as_ref(), scheme.duplicates),
             accepts_late_retries: time.accepts_late_retries,
-            time_in_body: match duplicate_policy {
+            time_in_body: match scheme.duplicates {
                 Some(DuplicatePolicy::SignedBody) => time_in_body(&context, check.as_ref()),
                 _ => None,
             },
-            only_if: only_if(&fields),
             renewal: renewal(&context, check.as_ref()),
-            address: address.clone(),
+            only_if: scheme.only_if,
+            address,
             check,
             limits: time.limits,
             challenges,
-            open_texts,
-            body_start: BodyStart::read(&fields),
-            id: id.clone(),
-            id_join: fields.parsed("id_join", Selector::parse),
-            id_join_fallback: fields.parsed("id_join_fallback", Selector::parse),
-            version: fields.parsed("version", Selector::parse),
-            id_with_event_type: fields.flag("id_with_event_type", false),
-            duplicate_policy: duplicate_policy.unwrap_or_default(),
-            unique_bodies: fields.flag("unique_bodies", false),
-            is_interactive: fields.flag("interactive", false),
-            is_interactive_without_id: fields.flag("interactive_without_id", false),
-            event_type: fields.parsed("event_type", EventTypeLocation::parse),
+            body_start: scheme.body_begins,
+            id: scheme.id,
+            id_join: scheme.id_join,
+            id_join_fallback: scheme.id_join_fallback,
+            version: scheme.version,
+            id_with_event_type: scheme.id_with_event_type,
+            duplicate_policy: scheme.duplicates.unwrap_or_default(),
+            unique_bodies: scheme.unique_bodies,
+            is_interactive: scheme.interactive,
+            is_interactive_without_id: scheme.interactive_without_id,
+            event_type: scheme.event_type,
             signed_parts: SignedParts::default(),
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
-        });
+        };
 
-        if let Some(scheme) = &mut scheme {
-            scheme.signed_parts = SignedParts::new(scheme);
-            if scheme.has_one_time_token {
-                time_rule::fit_into_retention(&mut scheme.limits, settings, fields.report);
-            }
+        compiled.signed_parts = SignedParts::new(&compiled);
+        if compiled.has_one_time_token {
+            time_rule::fit_into_retention(&mut compiled.limits, settings, report);
         }
-
-        // These keys are read elsewhere. Mark them as read, so that they are not reported.
-        for key in ["type", "preset", "ack", "reject", "body_size_limit"] {
-            let _ = fields.raw(key);
-        }
-        fields.finish();
-        scheme
+        Some(compiled)
     }
+}
+
+/// Compiles `challenge`. The scheme's token and origins override those of the source.
+fn handshakes(
+    scheme: &SchemeSettings,
+    settings: &VerifierSettings,
+    secrets: &[Secret],
+    report: &ValidationReport,
+) -> Vec<HandshakeRule> {
+    let context = HandshakeContext {
+        secret: secrets.first(),
+        verify_token: scheme
+            .verify_token
+            .as_ref()
+            .or(settings.verify_token.as_ref()),
+        cloudevents_origins: if scheme.allowed_origins.is_empty() {
+            &settings.cloudevents_origins
+        } else {
+            &scheme.allowed_origins
+        },
+        report,
+    };
+
+    let rules = scheme.challenge.iter();
+    rules
+        .map(|rule| HandshakeRule::compile(rule, &context))
+        .collect()
+}
+
+/// The texts that the scheme's handshakes sign for anybody. Reports those that could be events.
+fn open_texts(
+    context: &CompileContext<'_>,
+    check: &dyn Check,
+    challenges: &[HandshakeRule],
+) -> OpenTexts {
+    let signs_body = check.coverage().body_warning.is_none();
+
+    let mut patterns = Vec::new();
+    for (number, rule) in challenges.iter().enumerate() {
+        match rule.open_texts(signs_body) {
+            Ok(of_rule) => patterns.extend(of_rule),
+            Err(error) => context.error(&format!("challenge[{number}].accept"), error),
+        }
+    }
+    patterns.extend(check.open_text());
+    OpenTexts(patterns)
 }
 
 /// Whether the relay can renew the signatures of this check. `None` if it signs no time.
@@ -130,7 +161,7 @@ fn renewal(
         Err(reason) => return Some(Err(reason)),
     };
     let tolerance = context.time.sdk_max_age.map(Duration::unsigned_abs);
-    Some(Ok(Renewable::new(context.fields, signed_url, tolerance)))
+    Some(Ok(Renewable::new(context.table, signed_url, tolerance)))
 }
 
 /// Whether the scheme signs a one-time token instead of the body, as Mailgun's does.
@@ -165,32 +196,15 @@ fn time_in_body(context: &CompileContext<'_>, check: &dyn Check) -> Option<Selec
 
     let message = "`signed_body` needs {body} in `signed`, and one `json:` selector in \
         `timestamp.from`; otherwise use `same_body`";
-    context.fields.error("duplicates", message);
+    context.error("duplicates", message);
     None
 }
 
 /// Compiles the check for the table's `type`.
 fn compile_check(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let Some(name) = fields.text("type") else {
-        if !fields.has("type") {
-            fields.error("type", "is required, unless `preset` names a provider");
-        }
-        return None;
-    };
+    context.require("type", "is required, unless `preset` names a provider");
 
-    let Some(scheme_type) = SchemeType::from_name(name) else {
-        let advice = crate::presets::advice(name)
-            .map(|advice| format!("; {advice}"))
-            .unwrap_or_default();
-        fields.error(
-            "type",
-            format!("`{name}` is not a type of verifier{advice}"),
-        );
-        return None;
-    };
-
-    match scheme_type {
+    match context.scheme.r#type? {
         SchemeType::Signature(kind) => signature::compile(context, kind),
         SchemeType::Jws => jws::compile(context),
         SchemeType::Token => token::compile(context),
@@ -205,49 +219,4 @@ fn compile_check(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
         SchemeType::Sns => special::sns::compile(context),
         SchemeType::Twilio => special::twilio::compile(context),
     }
-}
-
-/// The table's own secrets, or else the source's.
-pub(crate) fn secrets(fields: &Fields<'_>, settings: &VerifierSettings) -> Vec<Secret> {
-    let table_secrets = ["secret", "secrets"]
-        .iter()
-        .flat_map(|key| fields.texts(key))
-        .map(Secret::from)
-        .collect();
-
-    if fields.has("secret") || fields.has("secrets") {
-        table_secrets
-    } else {
-        settings.secrets.clone()
-    }
-}
-
-/// The public URL: the table's `url`, or else the source's `public_url`, or else a URL based on the
-/// relay's.
-pub(crate) fn address(fields: &Fields<'_>, settings: &VerifierSettings) -> PublicUrl {
-    let in_table = fields.text("url");
-    let source_url = in_table.or(settings.public_url.as_deref());
-
-    PublicUrl::new(source_url, settings.base_url.as_deref()).unwrap_or_else(|message| {
-        match in_table {
-            Some(_) => fields.error("url", message),
-            None => fields.report.error("public_url", message),
-        }
-        PublicUrl::Unset
-    })
-}
-
-fn only_if(fields: &Fields<'_>) -> Vec<(Selector, String)> {
-    fields.entries(
-        "only_if",
-        "must map selectors to values",
-        |selector, expected| {
-            let text = selector::scalar(expected)
-                .ok_or_else(|| format!("the value of `{selector}` must be a string"))?;
-            Ok((
-                Selector::parse(selector)?,
-                String::from_utf8_lossy(&text).into_owned(),
-            ))
-        },
-    )
 }

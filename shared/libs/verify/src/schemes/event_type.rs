@@ -4,11 +4,13 @@ use crate::SettingsError;
 use crate::request::RequestView;
 use crate::request::selector::{JsonPointer, MAX_LIST_VALUES, Selector};
 use crate::verdict::types_text;
+use hooks_input::settings::parsed;
+use serde::{Deserialize, Deserializer};
 use std::borrow::Cow;
 
 /// One entry of `event_type`: a location where a request may have its type.
-#[derive(Debug)]
-pub(super) enum EventTypeLocation {
+#[derive(Debug, Clone)]
+pub(crate) enum EventTypeLocation {
     /// The value of a selector.
     Value(Selector),
     /// `member:/pointer except a b`: the type is the name of a member of the object at the pointer.
@@ -20,6 +22,12 @@ pub(super) enum EventTypeLocation {
     },
     /// `text:name`: a fixed type, for events that don't state their own.
     Text(String),
+}
+
+impl<'de> Deserialize<'de> for EventTypeLocation {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        parsed(from, Self::parse)
+    }
 }
 
 impl EventTypeLocation {

@@ -1,12 +1,12 @@
 //! Recognizes a signature that its provider's libraries consider expired. This needs neither the
 //! source nor its secret, and verifies nothing, so it is only good for warnings.
 
-use super::check::TimeLocation;
+use super::settings::SchemeSettings;
 use super::signature_header::{OfferedSignatures, SignatureFormat};
 use super::special::contentful;
-use super::timestamp::TimeUnit;
+use super::timestamp::{TimeLocation, TimeUnit};
 use super::{jws, signature, time_rule};
-use crate::config::fields::ValidationReport;
+use crate::config::report::ValidationReport;
 use crate::config::scheme_tree::{self, Table};
 use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
@@ -84,7 +84,7 @@ pub fn signature_lifetime(verifier: &Value) -> Option<std::time::Duration> {
 
 fn lifetime(table: &Table) -> Option<Duration> {
     let report = ValidationReport::default();
-    let time = time_rule::read(&table.fields(&report), &VerifierSettings::default());
+    let time = time_rule::read(table, &VerifierSettings::default(), &report);
     let token_seconds = table.map.get("token_lifetime").and_then(Value::as_i64);
 
     let limits = [
@@ -111,18 +111,19 @@ struct ExpiryRule {
 impl ExpiryRule {
     /// Returns `None` if the table's signatures do not expire.
     fn read(preset: &'static str, table: &Table) -> Option<Self> {
-        let report = ValidationReport::default();
-        let fields = table.fields(&report);
-        let time = time_rule::read(&fields, &VerifierSettings::default());
+        let lifetime = lifetime(table)?;
+        let scheme = SchemeSettings::valid_keys(table);
+        let format = signature::format(&scheme).ok();
+        let time = scheme.timestamp.unwrap_or_default();
 
         let mut rule = Self {
             preset,
-            signature: fields.parsed("signature", Selector::parse),
-            prefix: fields.text("prefix").unwrap_or_default().to_owned(),
-            format: signature::read_format(&fields),
+            signature: scheme.signature,
+            prefix: scheme.prefix.unwrap_or_default(),
+            format,
             time: time.from,
             unit: time.unit,
-            lifetime: lifetime(table)?,
+            lifetime,
         };
 
         match table.scheme_type()? {

@@ -12,6 +12,7 @@ mod hook0;
 mod jws;
 mod parties;
 pub(crate) mod renewable;
+pub(crate) mod settings;
 mod signature;
 mod signature_header;
 mod signed_parts;
@@ -21,8 +22,6 @@ pub(crate) mod time_rule;
 pub(crate) mod timestamp;
 mod token;
 pub(crate) mod transform;
-
-pub(crate) use compile::{address, secrets};
 
 use crate::handshake::{HandshakeRule, OpenTexts};
 use crate::message::{Message, SigningChanges};

@@ -1,7 +1,8 @@
 //! Checks who issued a JWT, for whom, and on whose behalf. A scheme of type `jws` lists the
 //! accepted values in `issuer`, `audience` and `service_account`.
 
-use crate::config::fields::{Fields, texts};
+use super::check::CompileContext;
+use crate::config::formats::texts;
 use crate::verdict::Rejection;
 use serde_json::{Map, Value};
 
@@ -19,31 +20,28 @@ pub(super) struct AcceptedParties {
 }
 
 impl AcceptedParties {
-    /// Reads `issuer`, `audience` and `service_account`. The last two are required in every scheme
+    /// Takes `issuer`, `audience` and `service_account`. The last two are required in every scheme
     /// that trusts Google, even a custom one, because Google signs tokens for any customer.
-    pub(super) fn read(fields: &Fields<'_>, key_set_url: Option<&str>) -> Self {
-        let issuers = read_values(fields, "issuer");
+    pub(super) fn compile(context: &CompileContext<'_>, key_set_url: Option<&str>) -> Self {
+        let issuers = context.scheme.issuer.clone();
         let names_google = issuers
             .iter()
             .any(|issuer| GOOGLE_ISSUERS.contains(&issuer.as_str()));
         let has_google_keys = key_set_url.is_some_and(|url| url.starts_with(GOOGLE_KEY_SETS));
 
         if names_google || has_google_keys {
-            if !fields.has("audience") {
-                let message = "is required: set it to the audience of the push subscription";
-                fields.error("audience", message);
-            }
-            if !fields.has("service_account") {
-                let message = "is required, because Google signs any audience for any customer: \
+            let message = "is required: set it to the audience of the push subscription";
+            context.require("audience", message);
+
+            let message = "is required, because Google signs any audience for any customer: \
                     set it to the email address of the push subscription's service account";
-                fields.error("service_account", message);
-            }
+            context.require("service_account", message);
         }
 
         Self {
             issuers,
-            audiences: read_values(fields, "audience"),
-            service_accounts: read_values(fields, "service_account"),
+            audiences: context.scheme.audience.clone(),
+            service_accounts: context.scheme.service_account.clone(),
         }
     }
 
@@ -112,16 +110,6 @@ impl AcceptedParties {
             claims.insert("email_verified".to_owned(), true.into());
         }
     }
-}
-
-/// Reads a string or a list of strings. An empty string or list is an error, because it would turn
-/// the check off.
-fn read_values(fields: &Fields<'_>, key: &str) -> Vec<String> {
-    let requirement = "must be a string or a list of strings, and not empty";
-    let values = fields.typed(key, requirement, |value| {
-        texts(value).filter(|values| !values.is_empty() && !values.contains(&""))
-    });
-    values.into_iter().flatten().map(str::to_owned).collect()
 }
 
 /// Whether one of the claimed values is accepted, or the claim is not checked.

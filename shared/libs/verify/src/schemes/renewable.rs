@@ -2,7 +2,7 @@
 //! so that a receiver accepts a late delivery (ADR 20). Also defines the result of a renewal.
 
 use crate::Header;
-use crate::config::fields::Fields;
+use crate::config::scheme_tree::Table;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
@@ -15,7 +15,7 @@ const RENEW_AFTER: Duration = Duration::from_secs(60);
 ///
 /// Stored events have that id, so a renewable preset must keep their values. To accept more
 /// requests, add an alternative or another option (`tests/vectors/released_schemes.json`).
-const SIGNING_OPTIONS: [&str; 9] = [
+pub(super) const SIGNING_OPTIONS: [&str; 9] = [
     "type",
     "algorithm",
     "signature",
@@ -60,22 +60,24 @@ impl Renewable {
     /// `signed_url` is the scheme's public URL if the scheme signs the URL. `tolerance` is the age
     /// that the provider's SDK allows.
     pub(super) fn new(
-        fields: &Fields<'_>,
+        table: &Table,
         signed_url: Option<String>,
         tolerance: Option<Duration>,
     ) -> Self {
-        let time = fields
-            .raw("timestamp")
+        // The values count as they are written: `x` and `[x]` give different ids.
+        let written = &table.map;
+        let time = written
+            .get("timestamp")
             .map(|time| [&time["from"], &time["unit"]]);
-        let signs_id = fields
-            .raw("signed")
+        let signs_id = written
+            .get("signed")
             .is_some_and(|signed| signed.to_string().contains("{id}"));
-        let id = fields.raw("id");
+        let id = written.get("id");
         let signed_id = if signs_id { id } else { None };
 
         // Events store the hash of this description as their scheme's id, so its format must not
         // change.
-        let signing_values = SIGNING_OPTIONS.map(|key| fields.raw(key));
+        let signing_values = SIGNING_OPTIONS.map(|key| written.get(key));
         let description = json!([signing_values, time, signed_id, signed_url]);
         let hash = Sha256::digest(description.to_string());
 

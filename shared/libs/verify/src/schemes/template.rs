@@ -9,6 +9,8 @@ use crate::request::RequestView;
 use crate::request::public_url::{self, PublicUrl};
 use crate::request::selector::Selector;
 use crate::verdict::Rejection;
+use hooks_input::settings::parsed;
+use serde::{Deserialize, Deserializer};
 use std::borrow::Cow;
 
 /// Literal text or a placeholder. [`placeholder`] shows how each placeholder is written.
@@ -28,7 +30,7 @@ pub(crate) enum TemplatePiece {
 }
 
 /// The text that a scheme signs, such as `{timestamp}.{body}`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Template(Vec<TemplatePiece>);
 
 /// The values of one request that fill a template's placeholders.
@@ -38,6 +40,12 @@ pub(crate) struct TemplateValues<'a, 'r> {
     pub(crate) timestamp: Option<Cow<'a, [u8]>>,
     pub(crate) id: Option<Cow<'a, [u8]>>,
     pub(crate) address: &'a PublicUrl,
+}
+
+impl<'de> Deserialize<'de> for Template {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        parsed(from, Self::parse)
+    }
 }
 
 impl Template {

@@ -1,11 +1,12 @@
-//! Reads the `timestamp` table of a scheme, and combines its limits with those of the source.
+//! Combines the limits in a scheme's `timestamp` with those of the source.
 
-use super::check::{TimeLocation, TimeRule};
-use super::timestamp::{TimeLimits, TimeUnit, describe_duration};
-use crate::config::fields::{Fields, ValidationReport};
+use super::check::TimeRule;
+use super::settings::{LimitSetting, TimestampSettings};
+use super::timestamp::{TimeLimits, TimeLocation, TimeUnit, describe_duration};
+use crate::config::report::ValidationReport;
+use crate::config::scheme_tree::Table;
 use crate::config::scheme_type::SchemeType;
 use crate::config::settings::VerifierSettings;
-use crate::request::selector::Selector;
 use serde_json::{Map, Value};
 use time::Duration;
 
@@ -18,39 +19,7 @@ const LONG_AGE: Duration = Duration::hours(24);
 /// and ingest detects duplicates for as long as it accepts retries (ADR 35).
 const LONG_AGE_OF_LATE_RETRIES: Duration = Duration::days(8);
 
-/// The largest limit that a table may set: about 300 years.
-const MAX_LIMIT_SECONDS: f64 = 1e10;
-
-/// A time limit as a table sets it.
-#[derive(Clone, Copy)]
-enum LimitSetting {
-    /// The key is missing or invalid.
-    Unset,
-    /// The key is `null`.
-    Unlimited,
-    Limited(Duration),
-}
-
 impl LimitSetting {
-    /// Reads a number of seconds, or `null`.
-    fn read(table: &Fields<'_>, key: &str) -> Self {
-        let Some(value) = table.raw(key) else {
-            return Self::Unset;
-        };
-        if value.is_null() {
-            return Self::Unlimited;
-        }
-
-        if let Some(seconds) = value.as_f64()
-            && (0.0..=MAX_LIMIT_SECONDS).contains(&seconds)
-        {
-            return Self::Limited(Duration::seconds_f64(seconds));
-        }
-
-        table.error(key, "must be a number of seconds, or null for no limit");
-        Self::Unset
-    }
-
     /// The limit, or `default` if it is not set. `None` means no limit.
     fn or(self, default: Option<Duration>) -> Option<Duration> {
         match self {
@@ -92,12 +61,29 @@ pub(crate) fn reads_time(table: &Map<String, Value>) -> bool {
     }
 }
 
-/// Reads where a scheme's time is, and which limits apply to it.
+/// As [`compile`], for a table whose other keys are not needed.
+pub(crate) fn read(
+    table: &Table,
+    settings: &VerifierSettings,
+    report: &ValidationReport,
+) -> TimeRule {
+    compile(
+        TimestampSettings::read(table, report).as_ref(),
+        settings,
+        report,
+    )
+}
+
+/// Decides where a scheme's time is, and which limits apply to it.
 ///
 /// The source's `skew_window` overrides the scheme's `max_age`, which overrides the top-level
 /// `skew_window`.
-pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule {
-    let Some(table) = fields.table("timestamp") else {
+pub(super) fn compile(
+    timestamp: Option<&TimestampSettings>,
+    settings: &VerifierSettings,
+    report: &ValidationReport,
+) -> TimeRule {
+    let Some(timestamp) = timestamp else {
         return TimeRule {
             from: TimeLocation::Nowhere,
             unit: TimeUnit::Seconds,
@@ -111,49 +97,37 @@ pub(crate) fn read(fields: &Fields<'_>, settings: &VerifierSettings) -> TimeRule
         };
     };
 
-    let unit = table
-        .one_of("unit", &TimeUnit::NAMES)
-        .unwrap_or(TimeUnit::Seconds);
-    let from = match table.texts("from").as_slice() {
-        [] => TimeLocation::Nowhere,
-        ["signature"] => TimeLocation::Signature,
-        _ => TimeLocation::Selectors(table.parsed("from", Selector::parse)),
-    };
-    let scheme_max_age = LimitSetting::read(&table, "max_age");
-    let scheme_max_future = LimitSetting::read(&table, "max_future");
-    let scheme_stale_after = LimitSetting::read(&table, "stale_after");
-    let sdk_max_age = LimitSetting::read(&table, "sdk_max_age")
-        .or(scheme_stale_after.within(scheme_max_age.or(None)));
-    table.finish();
+    let scheme_stale_after = timestamp.stale_after.within(timestamp.max_age.or(None));
+    let sdk_max_age = timestamp.sdk_max_age.or(scheme_stale_after);
 
     let top_level_window = top_level_window(settings);
     let source_window = source_window(settings);
     if source_window.is_none() {
-        warn_if_window_is_ignored(top_level_window, scheme_max_age, fields.report);
+        warn_if_window_is_ignored(top_level_window, timestamp.max_age, report);
     }
 
     let default_max_age = top_level_window.unwrap_or(DEFAULT_MAX_AGE);
-    let max_age = source_window.or(scheme_max_age.or(Some(default_max_age)));
-    let max_future = scheme_max_future.or(max_age);
+    let max_age = source_window.or(timestamp.max_age.or(Some(default_max_age)));
+    let max_future = timestamp.max_future.or(max_age);
 
     let has_two_limits =
-        source_window.is_none() && !matches!(scheme_stale_after, LimitSetting::Unset);
+        source_window.is_none() && !matches!(timestamp.stale_after, LimitSetting::Unset);
     let long_age = if has_two_limits {
         LONG_AGE_OF_LATE_RETRIES
     } else {
         LONG_AGE
     };
-    warn_about_replays(max_age, long_age, fields.report);
+    warn_about_replays(max_age, long_age, report);
 
     TimeRule {
-        from,
-        unit,
+        from: timestamp.from.clone(),
+        unit: timestamp.unit,
         limits: TimeLimits {
             max_age,
             max_future,
         },
         sdk_max_age,
-        stale_after: source_window.or(scheme_stale_after.within(max_age)),
+        stale_after: source_window.or(timestamp.stale_after.within(max_age)),
         accepts_late_retries: has_two_limits && max_age.is_some(),
     }
 }

@@ -1,6 +1,10 @@
 //! Reads the time at which a request was signed, and checks it against the time limits.
 
+use crate::config::formats::words;
+use crate::request::selector::Selector;
 use crate::verdict::{Reason, Rejection};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use time::format_description::{BorrowedFormatItem, well_known::Rfc3339};
 use time::{Duration, OffsetDateTime, PrimitiveDateTime, macros::format_description};
 
@@ -14,23 +18,31 @@ const HTTP_DATE: &[BorrowedFormatItem<'_>] = format_description!(
 
 const NANOSECONDS_PER_MILLISECOND: i128 = 1_000_000;
 
+/// Where a request has its signed time.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) enum TimeLocation {
+    #[default]
+    Nowhere,
+    /// In the signature header itself.
+    Signature,
+    Selectors(Vec<Selector>),
+}
+
 /// The format in which a provider writes the signed time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline, transform = words)]
 pub(crate) enum TimeUnit {
+    #[default]
+    #[serde(rename = "s")]
     Seconds,
+    #[serde(rename = "ms")]
     Millis,
     Rfc3339,
     HttpDate,
 }
 
 impl TimeUnit {
-    pub(crate) const NAMES: [(&str, Self); 4] = [
-        ("s", Self::Seconds),
-        ("ms", Self::Millis),
-        ("rfc3339", Self::Rfc3339),
-        ("http_date", Self::HttpDate),
-    ];
-
     /// Reads a time as a duration since 1970, because a signed number may be outside the range of
     /// `OffsetDateTime`. Returns `None` if the text is not a time in this unit.
     pub(crate) fn read(self, text: &[u8]) -> Option<Duration> {

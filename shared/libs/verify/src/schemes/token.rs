@@ -3,7 +3,6 @@
 use super::check::{Check, CompileContext, Coverage};
 use crate::SignError;
 use crate::keys::algorithm::any_equal;
-use crate::keys::spec::KeySpec;
 use crate::message::{Message, SigningChanges, signing_key};
 use crate::request::RequestView;
 use crate::request::selector::{self, Selector};
@@ -20,14 +19,13 @@ struct TokenCheck {
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let from = fields.parsed("from", Selector::parse);
+    let from = context.scheme.from.clone();
     if from.is_empty() {
-        fields.error("from", "must name at least one selector for the token");
+        context.error("from", "must name at least one selector for the token");
     }
 
-    let prefix = fields.text("prefix").map(str::to_owned);
-    let secrets = context.keys(&KeySpec::read(fields), Ok);
+    let prefix = context.scheme.prefix.clone();
+    let secrets = context.keys(&context.scheme.key, Ok);
     Some(Box::new(TokenCheck {
         from,
         prefix,

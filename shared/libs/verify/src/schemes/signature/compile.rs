@@ -2,48 +2,55 @@
 //! together.
 
 use super::{TemplateCheck, UNKNOWN_URL, signs_id};
-use crate::config::fields::Fields;
 use crate::config::scheme_type::SignatureType;
-use crate::keys::algorithm::Algorithm;
-use crate::keys::encoding::Encoding;
+use crate::keys::algorithm::{Algorithm, SharedKey, ed25519_key, p256_key};
+use crate::keys::mac::{Hash, MacKey};
+use crate::keys::spec::KeyEncoding;
 use crate::request::selector::Selector;
-use crate::schemes::check::{Check, CompileContext, TimeLocation};
+use crate::schemes::check::{Check, CompileContext};
+use crate::schemes::settings::{AlgorithmName, PLAIN_FORMAT, SchemeSettings};
 use crate::schemes::signature_header::SignatureFormat;
 use crate::schemes::signed_parts::endpoint_id;
 use crate::schemes::template::{Template, TemplatePiece};
+use crate::schemes::timestamp::TimeLocation;
 use crate::{ExposeSecret as _, SettingsError};
-use serde_json::Value;
+use zeroize::Zeroizing;
+
+/// An HMAC key that is shorter than this causes a warning, because it can be guessed. Standard
+/// Webhooks asks for 24 to 64 bytes.
+const SHORT_KEY_BYTES: usize = 16;
 
 pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let signature = fields.parsed("signature", Selector::parse);
+    let signature = context.scheme.signature.clone();
     if signature.is_empty() {
-        fields.error(
+        context.error(
             "signature",
             "must name at least one selector for the signature",
         );
     }
 
-    let format = read_format(fields);
-    let templates = fields.parsed("signed", Template::parse);
-    let signature_any = fields.flag("signature_any", false);
-    let accepts_hook0_v1 = fields.flag("hook0_v1", false);
+    let format = format(context.scheme)
+        .map_err(|message| context.error("format", message))
+        .ok();
+    let templates = context.scheme.signed.clone();
+    let signature_any = context.scheme.signature_any;
+    let accepts_hook0_v1 = context.scheme.hook0_v1;
     if accepts_hook0_v1 && kind != SignatureType::Hmac {
         // The signed text has no secret, so anybody could compute its plain hash.
-        fields.error("hook0_v1", "is only for type hmac");
+        context.error("hook0_v1", "is only for type hmac");
     }
-    let require = read_requirements(fields);
-    let algorithm = Algorithm::compile(kind, context)?;
+    let algorithm = algorithm(kind, context)?;
 
     check_templates(context, kind, &templates);
     check_time(context, &templates, format.as_ref());
-    if context.id.is_empty() && signs_id(&templates) {
-        fields.error(
+    if context.scheme.id.is_empty() && signs_id(&templates) {
+        context.error(
             "id",
             "`signed` contains {id}, so `id` must say where to find it",
         );
     }
 
+    let require = context.scheme.require.iter();
     Some(Box::new(TemplateCheck {
         algorithm,
         signature,
@@ -53,8 +60,10 @@ pub(crate) fn compile(context: &CompileContext<'_>, kind: SignatureType) -> Opti
         accepts_hook0_v1: accepts_hook0_v1 && kind == SignatureType::Hmac,
         time: context.time.from.clone(),
         unit: context.time.unit,
-        id: context.id.to_vec(),
-        require,
+        id: context.scheme.id.clone(),
+        require: require
+            .map(|rule| (rule.at.clone(), rule.equals.clone()))
+            .collect(),
         address: context.address.clone(),
         secrets_are_newest_first: context.settings.secrets_are_newest_first,
         secret_endpoints: secret_endpoints(context),
@@ -74,72 +83,121 @@ fn secret_endpoints(context: &CompileContext<'_>) -> Vec<i64> {
         .collect()
 }
 
-/// Reads the format of the signature header from `split`, `encoding`, `format`,
-/// `repeat_format` and `single_signature`.
-pub(crate) fn read_format(fields: &Fields<'_>) -> Option<SignatureFormat> {
-    let split = fields.typed(
-        "split",
-        "must be \" \", \",\" or \";\"",
-        |value| match value.as_str()? {
-            text @ (" " | "," | ";") => text.chars().next(),
-            _ => None,
-        },
-    );
-    let encoding = fields
-        .one_of("encoding", &Encoding::NAMES)
-        .unwrap_or(Encoding::Hex);
-    let format = fields.text("format").unwrap_or("{sig}");
-    let is_single = fields.flag("single_signature", false);
-    let is_repeated = fields.flag("repeat_format", false);
-
-    SignatureFormat::parse(format, split, encoding)
-        .and_then(|format| format.with_repetition(is_repeated))
-        .map(|format| format.with_single_signature(is_single))
-        .map_err(|message| fields.error("format", message))
-        .ok()
+/// The format of the signature header.
+pub(crate) fn format(scheme: &SchemeSettings) -> Result<SignatureFormat, SettingsError> {
+    let text = scheme.format.as_deref().unwrap_or(PLAIN_FORMAT);
+    let format = SignatureFormat::parse(text, scheme.split, scheme.encoding)?;
+    Ok(format
+        .with_repetition(scheme.repeat_format)?
+        .with_single_signature(scheme.single_signature))
 }
 
-fn read_requirements(fields: &Fields<'_>) -> Vec<(Selector, String)> {
-    let rules = fields.typed("require", "must be a list of {at, equals}", Value::as_array);
-    fields.valid(
-        "require",
-        rules.into_iter().flatten().map(parse_requirement),
-    )
+/// The algorithm of this `type`, with its keys.
+fn algorithm(kind: SignatureType, context: &CompileContext<'_>) -> Option<Algorithm> {
+    let hash = context
+        .scheme
+        .algorithm
+        .map_or(Some(Hash::default()), AlgorithmName::hash);
+    let Some(hash) = hash else {
+        context.error(
+            "algorithm",
+            "is for type jws; use sha1, sha256, sha384 or sha512",
+        );
+        return None;
+    };
+    let hash_name = hash.to_string().to_uppercase();
+
+    let spec = &context.scheme.key;
+    reject_wrong_key_kind(kind, context);
+    if spec.encoding == KeyEncoding::Jwk {
+        context.error("key", "`jwk` is for type jws");
+        return None;
+    }
+
+    let not_public = || "is not a public key of this type".into();
+    Some(match kind {
+        SignatureType::Hmac => {
+            let keys = context.keys(&spec.for_hmac(), |key| {
+                if key.len() < SHORT_KEY_BYTES {
+                    context
+                        .report
+                        .warn(format!("a secret is shorter than {SHORT_KEY_BYTES} bytes"));
+                }
+                Ok(SharedKey {
+                    mac: MacKey::new(hash, &key),
+                    secret: Zeroizing::default(),
+                })
+            });
+            Algorithm::Shared {
+                name: format!("HMAC-{hash_name}"),
+                keys,
+            }
+        }
+        SignatureType::Hash => {
+            let keys = context.keys(spec, |secret| {
+                Ok(SharedKey {
+                    mac: MacKey::without_key(hash),
+                    secret,
+                })
+            });
+            Algorithm::Shared {
+                name: format!("plain {hash_name}"),
+                keys,
+            }
+        }
+        SignatureType::Ed25519 => {
+            Algorithm::Ed25519(context.keys(spec, |key| ed25519_key(&key).ok_or_else(not_public)))
+        }
+        SignatureType::EcdsaP256 => {
+            Algorithm::EcdsaP256(context.keys(spec, |key| p256_key(&key).ok_or_else(not_public)))
+        }
+    })
 }
 
-fn parse_requirement(rule: &Value) -> Result<(Selector, String), SettingsError> {
-    let problem = "each entry has `at` (a selector) and `equals` (a text)";
-    let selector = rule["at"].as_str().ok_or(problem)?;
-    let expected = rule["equals"].as_str().ok_or(problem)?;
+/// Reports an error for a public key where a shared secret is needed, and vice versa.
+///
+/// If a public key were used as a shared secret, anyone could sign.
+fn reject_wrong_key_kind(kind: SignatureType, context: &CompileContext<'_>) {
+    let (wrong_prefix, message) = match kind {
+        SignatureType::Hmac | SignatureType::Hash => (
+            "whpk_",
+            "is a public key (whpk_), which cannot be used as a shared secret",
+        ),
+        SignatureType::Ed25519 | SignatureType::EcdsaP256 => (
+            "whsec_",
+            "is a shared secret (whsec_), where a public key is needed",
+        ),
+    };
 
-    Ok((Selector::parse(selector)?, expected.to_owned()))
+    for (number, secret) in context.secrets.iter().enumerate() {
+        if secret.expose_secret().starts_with(wrong_prefix) {
+            context.secret_error(number, message);
+        }
+    }
 }
 
 /// Reports templates that do not fit the scheme's type, or that need a URL which is not set.
 fn check_templates(context: &CompileContext<'_>, kind: SignatureType, templates: &[Template]) {
-    let fields = context.fields;
-    if templates.is_empty() && !fields.has("signed") {
-        fields.error("signed", "must define what is signed, such as \"{body}\"");
-    }
+    context.require("signed", "must define what is signed, such as \"{body}\"");
 
     for template in templates {
         let has_secret = template.contains(&TemplatePiece::Secret);
         if has_secret && kind != SignatureType::Hash {
-            fields.error("signed", "{secret} is only for type hash");
+            context.error("signed", "{secret} is only for type hash");
         }
         if !has_secret && kind == SignatureType::Hash {
-            fields.error("signed", "must contain {secret} for type hash");
+            context.error("signed", "must contain {secret} for type hash");
         }
 
         if template.needs_url() && !context.address.is_known() {
             // A table with `only_if` is one version of a scheme. Its other versions may work
             // without the URL.
-            if fields.has("only_if") {
-                fields.report.warn(format!(
+            if context.table.has("only_if") {
+                context.report.warn(format!(
                     "public_url: {UNKNOWN_URL}; requests of this version are rejected"
                 ));
             } else {
-                fields.report.error("public_url", UNKNOWN_URL);
+                context.report.error("public_url", UNKNOWN_URL);
             }
         }
     }
@@ -151,17 +209,16 @@ fn check_time(
     templates: &[Template],
     format: Option<&SignatureFormat>,
 ) {
-    let fields = context.fields;
     let has_timestamp = |template: &Template| template.contains(&TemplatePiece::Timestamp);
 
     match &context.time.from {
-        TimeLocation::Nowhere if fields.has("timestamp") => {
-            fields.error("timestamp.from", "must say where to find the timestamp");
+        TimeLocation::Nowhere if context.table.has("timestamp") => {
+            context.error("timestamp.from", "must say where to find the timestamp");
         }
         TimeLocation::Nowhere => {
             if templates.iter().any(has_timestamp) || format.is_some_and(SignatureFormat::has_time)
             {
-                fields.error(
+                context.error(
                     "timestamp",
                     "the scheme uses {timestamp}, so `timestamp.from` must say where to find it",
                 );
@@ -169,13 +226,13 @@ fn check_time(
         }
         TimeLocation::Signature => {
             if format.is_some_and(|format| !format.has_time()) {
-                fields.error(
+                context.error(
                     "timestamp.from",
                     "`signature` needs {timestamp} in `format`",
                 );
             }
             if !templates.iter().all(has_timestamp) {
-                fields.error("timestamp", UNSIGNED_TIME);
+                context.error("timestamp", UNSIGNED_TIME);
             }
         }
         TimeLocation::Selectors(selectors) => {
@@ -183,7 +240,7 @@ fn check_time(
                 .iter()
                 .all(|template| has_timestamp(template) || signs_time_field(template, selectors));
             if !is_signed {
-                fields.error("timestamp", UNSIGNED_TIME);
+                context.error("timestamp", UNSIGNED_TIME);
             }
         }
     }

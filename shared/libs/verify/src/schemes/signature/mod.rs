@@ -3,15 +3,15 @@
 
 mod compile;
 
-pub(super) use compile::{compile, read_format};
+pub(super) use compile::{compile, format};
 
-use super::check::{Check, Coverage, SignedTime, SignsUrl, TimeLocation};
+use super::check::{Check, Coverage, SignedTime, SignsUrl};
 use super::hook0::Hook0Signature;
 use super::renewable::{self, NotRenewable, RenewedSignature};
 use super::signature_header::{OfferedSignatures, SignatureFormat};
 use super::signed_parts::endpoint_id;
 use super::template::{Template, TemplatePiece, TemplateValues};
-use super::timestamp::TimeUnit;
+use super::timestamp::{TimeLocation, TimeUnit};
 use super::transform::hubspot_decode;
 use crate::SignError;
 use crate::handshake::OpenTexts;

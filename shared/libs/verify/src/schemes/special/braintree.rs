@@ -32,7 +32,7 @@ struct Braintree {
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
     let Some(public_key) = public_key(context) else {
-        context.fields.error(
+        context.error(
             "public_key",
             "must be there, or the secret be `public key|private key`",
         );
@@ -57,7 +57,7 @@ pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
 /// The account's public key, from the setting `public_key` or from the first secret. Empty if the
 /// secret will be set later.
 fn public_key<'c>(context: &CompileContext<'c>) -> Option<&'c str> {
-    if let Some(public_key) = context.fields.text("public_key") {
+    if let Some(public_key) = context.scheme.public_key.as_deref() {
         return Some(public_key);
     }
 

@@ -17,16 +17,18 @@ struct AllowList {
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let table_networks = fields.parsed("allow", network);
-    let networks = if fields.has("allow") {
-        table_networks
+    let networks = if context.table.has("allow") {
+        let written = context.scheme.allow.iter().map(|text| network(text));
+        written
+            .collect::<Result<_, _>>()
+            .map_err(|error| context.error("allow", error))
+            .ok()?
     } else {
         context.settings.allow.clone()
     };
 
     if networks.is_empty() {
-        fields.error("allow", "must list the networks that may send");
+        context.error("allow", "must list the networks that may send");
     }
     Some(Box::new(AllowList { networks }))
 }

@@ -35,9 +35,9 @@ struct Certificates {
 
 impl Certificates {
     fn read(context: &CompileContext<'_>) -> Self {
-        let pinned = context.fields.text("certificate").and_then(|pem| {
+        let pinned = context.scheme.certificate.as_deref().and_then(|pem| {
             let read = Certificate::from_pem(pem.as_bytes());
-            read.map_err(|message| context.fields.error("certificate", message))
+            read.map_err(|message| context.error("certificate", message))
                 .ok()
         });
 

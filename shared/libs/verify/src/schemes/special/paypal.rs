@@ -26,15 +26,14 @@ struct Paypal {
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let mut webhook_ids = fields.owned_texts("webhook_id");
+    let mut webhook_ids = context.scheme.webhook_id.clone();
     for secret in context.secrets {
         webhook_ids.push(secret.expose_secret().to_owned());
     }
 
     let is_missing = webhook_ids.is_empty() && !context.accepts_missing_secret();
     if is_missing || webhook_ids.iter().any(String::is_empty) {
-        fields.error(
+        context.error(
             "webhook_id",
             "must be the id that PayPal shows for this webhook",
         );

@@ -53,15 +53,14 @@ struct Sns {
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let mut topics = fields.owned_texts("topic_arns");
+    let mut topics = context.scheme.topic_arns.clone();
     for secret in context.secrets {
         topics.push(secret.expose_secret().to_owned());
     }
 
     let is_missing = topics.is_empty() && !context.accepts_missing_secret();
     if is_missing || topics.iter().any(String::is_empty) {
-        fields.error(
+        context.error(
             "topic_arns",
             "must list the topics, none empty: anyone with an Amazon account can sign",
         );

@@ -46,19 +46,10 @@ struct Twilio {
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let shared_keys = fields.entries(
-        "shared_keys",
-        "must map key ids to keys",
-        |id, key| match key.as_str() {
-            Some(key) if !key.is_empty() => Ok((id.to_owned(), Secret::from(key))),
-            _ => Err(format!("the key `{id}` is empty").into()),
-        },
-    );
-
+    let shared_keys = context.scheme.shared_keys.clone();
     if !context.address.is_known() {
         let message = "Twilio signs the URL: set `public_url` to the one entered at Twilio";
-        fields.report.error("public_url", message);
+        context.report.error("public_url", message);
     }
 
     let has_only_shared_keys = !shared_keys.is_empty() && context.secrets.is_empty();

@@ -1,10 +1,10 @@
 //! Checks that a notification is for the source's own app. A valid signature is not enough, because
 //! Apple signs for every developer with the same key, and any developer can enter any URL.
 
-use crate::config::fields::Fields;
 use crate::request::json::Json;
+use crate::schemes::check::CompileContext;
+use crate::schemes::settings::Environment;
 use crate::verdict::{Rejection, id_text};
-use serde_json::Value;
 
 /// Every notification has one of these claims, an object that identifies its app. A signed
 /// transaction has the same fields at its top level instead. Top-level fields are never read,
@@ -25,18 +25,6 @@ const FROM_SANDBOX: &str = "The signature is right, but purchases in the sandbox
 const FROM_PRODUCTION: &str = "The signature is right. Add a second source with `environment: \
     production`, and enter its address as the Production Server URL.";
 
-/// Apple's libraries know two more environments. They are not accepted here, because those
-/// libraries check no signature for them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Environment {
-    Production,
-    Sandbox,
-}
-
-impl Environment {
-    const NAMES: [(&str, Self); 2] = [("production", Self::Production), ("sandbox", Self::Sandbox)];
-}
-
 /// The app whose notifications a source accepts.
 #[derive(Debug)]
 pub(super) struct App {
@@ -47,41 +35,27 @@ pub(super) struct App {
 }
 
 impl App {
-    /// Reads `bundle_id`, `environment` and `app_id`. They are required here rather than by the
+    /// Takes `bundle_id`, `environment` and `app_id`. They are required here rather than by the
     /// preset, because a user can remove a preset's key by setting it to `null`.
-    pub(super) fn read(fields: &Fields<'_>) -> Option<Self> {
-        let bundle_id = fields.typed(
-            "bundle_id",
-            "must be a text without spaces, such as com.example.app",
-            read_bundle_id,
-        );
-        let environment = fields.one_of("environment", &Environment::NAMES);
-        let id = fields.typed(
-            "app_id",
-            "must be the app's Apple ID, a number",
-            read_app_id,
-        );
-
-        if !fields.has("bundle_id") {
-            let message = "is required, because Apple signs for every developer with the same \
+    pub(super) fn compile(context: &CompileContext<'_>) -> Option<Self> {
+        let message = "is required, because Apple signs for every developer with the same \
                 key: set it to your app's bundle id";
-            fields.error("bundle_id", message);
-        }
-        if !fields.has("environment") {
-            let message = "is required, because purchases in the sandbox are free: set it to \
+        context.require("bundle_id", message);
+
+        let message = "is required, because purchases in the sandbox are free: set it to \
                 production or sandbox";
-            fields.error("environment", message);
-        }
-        if environment == Some(Environment::Production) && !fields.has("app_id") {
+        context.require("environment", message);
+
+        if context.scheme.environment == Some(Environment::Production) {
             let message = "is required in production: set it to the Apple ID under App \
                 Information in App Store Connect";
-            fields.error("app_id", message);
+            context.require("app_id", message);
         }
 
         Some(Self {
-            bundle_id: bundle_id?.to_owned(),
-            environment: environment?,
-            id,
+            bundle_id: context.scheme.bundle_id.clone()?,
+            environment: context.scheme.environment?,
+            id: context.scheme.app_id,
         })
     }
 
@@ -134,22 +108,6 @@ impl App {
             ));
         }
         Ok(())
-    }
-}
-
-fn read_bundle_id(value: &Value) -> Option<&str> {
-    let id = value.as_str()?;
-    if id.is_empty() || id.contains(char::is_whitespace) {
-        return None;
-    }
-    Some(id)
-}
-
-/// Reads the id from a number or a string, because forms and environment variables give strings.
-fn read_app_id(value: &Value) -> Option<u64> {
-    match value {
-        Value::String(text) => text.parse().ok(),
-        other => other.as_u64(),
     }
 }
 

@@ -43,15 +43,14 @@ struct AppStore {
 }
 
 pub(crate) fn compile(context: &CompileContext<'_>) -> Option<Box<dyn Check>> {
-    let fields = context.fields;
-    let app = App::read(fields);
+    let app = App::compile(context);
 
-    let own_root = fields.text("certificate");
+    let own_root = context.scheme.certificate.as_deref();
     let root = TrustedRoot::from_pem(own_root.unwrap_or(APPLE_ROOT))
-        .map_err(|error| fields.error("certificate", error))
+        .map_err(|error| context.error("certificate", error))
         .ok()?;
     if own_root.is_some() {
-        fields.report.warn(
+        context.report.warn(
             "certificate replaces Apple's root, so only tokens under that certificate are \
              accepted; set it only for tests",
         );
