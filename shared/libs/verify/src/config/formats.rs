@@ -121,10 +121,11 @@ pub(crate) fn words(schema: &mut Schema) {
 }
 
 /// Removes `null` from the derived schema of a struct. A key that is an `Option` may be missing,
-/// but the strict reader refuses `null`.
+/// but the strict reader refuses `null`. Also removes empty defaults, which say nothing.
 pub(crate) fn without_null(schema: &mut Schema) {
     for key in keys(schema) {
-        key.retain(|name, value| name != "default" || !(value.is_null() || *value == json!([])));
+        let empty_values = [Value::Null, json!([]), json!({})];
+        key.retain(|name, value| name != "default" || !empty_values.contains(value));
 
         if let Some(types) = key.get_mut("type")
             && types[1] == "null"

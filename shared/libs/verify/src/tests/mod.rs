@@ -14,6 +14,7 @@ mod presets;
 mod properties;
 mod released;
 mod renewal;
+mod settings;
 mod signed_parts;
 mod signing;
 mod signing_again;
