@@ -1,6 +1,6 @@
 //! The keys of hooks.yaml that ingest reads.
 
-use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
+use hooks_core::config::{Config, ReadConfig, Retention, Sections};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_ingest_api::config::IngestSettings;
 
@@ -15,9 +15,9 @@ pub struct IngestConfig {
 }
 
 impl ReadConfig for IngestConfig {
-    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
+    fn read(common: Config, file: &mut Sections<'_>) -> Self {
         Self {
-            ingest: IngestSettings::read(root.table("ingest")),
+            ingest: IngestSettings::read(file),
             common,
         }
     }

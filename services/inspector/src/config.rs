@@ -1,10 +1,10 @@
 //! The settings in hooks.yaml that the inspector reads.
 
 use hooks_core::config::retention_key;
-use hooks_core::config::{Config, ConfigTable, ReadConfig};
+use hooks_core::config::{Config, ReadConfig, Sections};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_inspector_api::config::InspectorSettings;
-use hooks_push_api::config::{DeliverySettings, TimeLimits};
+use hooks_push_api::config::{PushSettings, TimeLimits};
 use parking_lot::RwLock;
 use std::sync::Arc;
 
@@ -19,19 +19,19 @@ pub struct InspectorConfig {
     pub common: Config,
     /// The section `inspector`.
     pub inspector: InspectorSettings,
-    /// The section `push`.
-    pub push: DeliverySettings,
+    /// The keys of `push` that [`PushSettings::read_for_inspector`] reads.
+    pub push: PushSettings,
     /// The settings in `push` that limit timeouts.
     pub time_limits: TimeLimits,
 }
 
 impl ReadConfig for InspectorConfig {
-    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
-        let push = root.table("push");
+    fn read(common: Config, file: &mut Sections<'_>) -> Self {
+        let push = PushSettings::read_for_inspector(file);
         Self {
-            inspector: InspectorSettings::read(root.table("inspector"), common.service),
-            push: DeliverySettings::read(&push),
-            time_limits: TimeLimits::read(&push),
+            inspector: InspectorSettings::read(file),
+            time_limits: push.time_limits(),
+            push,
             common,
         }
     }

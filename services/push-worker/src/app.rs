@@ -136,7 +136,7 @@ impl service::RunningService for Running {
     async fn stop(self) {
         self.runtime.begin_shutdown();
 
-        let limit = self.worker_config.borrow().push.limits.drain;
+        let limit = self.worker_config.borrow().push.drain;
         self.delivery_tasks.drain(limit).await;
 
         self.dependencies.spans.clone().stop().await;

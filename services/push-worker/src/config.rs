@@ -2,10 +2,9 @@
 
 use hooks_core::Secret;
 use hooks_core::config::retention_key;
-use hooks_core::config::{Config, ConfigTable, ReadConfig, RetentionSetting};
+use hooks_core::config::{Config, ReadConfig, RetentionSetting, Sections};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
-use hooks_push_api::config::PushSettings;
-use hooks_push_api::retention;
+use hooks_push_api::config::{PushSettings, default_audit_retention};
 
 /// The worker's configuration. It dereferences to the keys that all services share.
 #[derive(Debug, Clone, derive_more::Deref)]
@@ -21,16 +20,21 @@ pub struct PushConfig {
     pub maintenance_url: Option<Secret>,
 }
 
+/// What the worker reads of the section `inspector`.
+#[derive(serde::Deserialize)]
+struct InspectorKeys {
+    #[serde(default = "default_audit_retention")]
+    audit_retention: RetentionSetting,
+}
+
 impl ReadConfig for PushConfig {
-    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
-        let maintenance_url = root.env()("HOOKS_MAINTENANCE_DATABASE_URL");
+    fn read(common: Config, file: &mut Sections<'_>) -> Self {
+        let maintenance_url = file.reader.variable("HOOKS_MAINTENANCE_DATABASE_URL");
 
         Self {
-            push: PushSettings::read(root.table("push")),
-            audit_retention: retention::read_audit_retention(&root.table("inspector")),
-            maintenance_url: maintenance_url
-                .filter(|url| !url.is_empty())
-                .map(Secret::from),
+            push: PushSettings::read(file),
+            audit_retention: file.read::<InspectorKeys>("inspector").audit_retention,
+            maintenance_url: maintenance_url.map(Secret::from),
             common,
         }
     }

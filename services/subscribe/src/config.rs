@@ -1,6 +1,6 @@
 //! The keys of hooks.yaml that subscribe reads.
 
-use hooks_core::config::{Config, ConfigTable, ReadConfig};
+use hooks_core::config::{Config, ReadConfig, Sections};
 use hooks_core::service::{RetentionSettings, ServiceConfig};
 use hooks_subscribe_api::config::SubscribeSettings;
 
@@ -16,14 +16,18 @@ pub struct SubscribeConfig {
     pub record_error_responses: bool,
 }
 
+/// What subscribe reads of the section `push`.
+#[derive(serde::Deserialize)]
+struct PushKeys {
+    #[serde(default)]
+    record_error_responses: bool,
+}
+
 impl ReadConfig for SubscribeConfig {
-    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
+    fn read(common: Config, file: &mut Sections<'_>) -> Self {
         Self {
-            subscribe: SubscribeSettings::read(root.table("subscribe")),
-            record_error_responses: root
-                .table("push")
-                .flag("record_error_responses")
-                .unwrap_or(false),
+            subscribe: SubscribeSettings::read(file),
+            record_error_responses: file.read::<PushKeys>("push").record_error_responses,
             common,
         }
     }

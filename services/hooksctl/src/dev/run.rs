@@ -163,7 +163,7 @@ impl Dev {
             base_port: self.base_port,
             secret_keys,
             maintenance_url: url_for("maintenance")?,
-            drain: file.config.push.limits.drain,
+            drain: file.config.push.drain,
             verbose: self.console.is_verbose(),
         };
 
@@ -268,7 +268,7 @@ impl Dev {
         self.warn_about_secrets(file);
 
         if let Some(services) = &self.services {
-            services.reload(change, file.config.push.limits.drain).await;
+            services.reload(change, file.config.push.drain).await;
         }
     }
 

@@ -5,7 +5,7 @@ mod tests;
 
 use hooks_core::FieldError;
 use hooks_core::config::retention_key;
-use hooks_core::config::{Config, ConfigTable, ReadConfig, Retention};
+use hooks_core::config::{Config, ReadConfig, Retention, Sections};
 use hooks_ingest_api::config::IngestSettings;
 use hooks_inspector_api::config::InspectorSettings;
 use hooks_push_api::config::PushSettings;
@@ -26,13 +26,13 @@ pub struct WholeConfig {
 }
 
 impl ReadConfig for WholeConfig {
-    fn read(common: Config, root: &ConfigTable<'_>) -> Self {
+    fn read(common: Config, file: &mut Sections<'_>) -> Self {
         Self {
-            ingest: IngestSettings::read(root.table("ingest")),
-            subscribe: SubscribeSettings::read(root.table("subscribe")),
-            inspector: InspectorSettings::read(root.table("inspector"), common.service),
-            push: PushSettings::read(root.table("push")),
-            restart_hash: restart_hash(root.raw_entries().clone()),
+            ingest: IngestSettings::read(file),
+            subscribe: SubscribeSettings::read(file),
+            inspector: InspectorSettings::read(file),
+            push: PushSettings::read(file),
+            restart_hash: restart_hash(file.written.as_object().cloned().unwrap_or_default()),
             common,
         }
     }

@@ -1,42 +1,61 @@
-//! The section `ingest` of hooks.yaml. `shared/docs/reference/configuration.md` describes its keys
-//! for users.
+//! The section `ingest` of hooks.yaml.
 
 use hooks_core::FieldError;
-use hooks_core::config::ConfigTable;
-use hooks_input::duration;
-use hooks_input::size;
+use hooks_core::config::{MAX_CONNECTIONS, Sections};
+use hooks_input::settings::{Count, MEBIBYTE, Size, Span, default, parsed};
 use hooks_input::variables::Env;
+use hooks_input::{duration, size};
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer};
 use std::time::Duration;
-
-// The defaults and limits that the configuration reference documents.
-const DEFAULT_BYTE_BUDGET: u64 = 256 << 20;
-const MIN_BYTE_BUDGET: u64 = 1 << 20;
-const DEFAULT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
-const MIN_COMMIT_DEADLINE: Duration = Duration::from_millis(100);
-const MIN_HOLD_FOR: Duration = Duration::from_secs(1);
 
 /// The minimum number of connections: one each for a writer, NOTIFY, recovery and a shared pool.
 const MIN_CONNECTIONS: u64 = 4;
 /// The default number of connections besides those of the writers: two for NOTIFY and recovery, and
 /// seven in pools.
-const CONNECTIONS_BESIDES_WRITERS: usize = 9;
+const CONNECTIONS_BESIDES_WRITERS: u32 = 9;
 
 /// How to raise [`IngestSettings::max_body_size`].
 pub const MAX_BODY_SIZE_ADVICE: &str = "Provide more memory, and raise `HOOKS_MAX_BODY_SIZE` or \
     `ingest.byte_budget`, whichever is lower.";
 
-/// The settings in the section `ingest`.
-#[derive(Debug, Clone, Copy)]
+/// # Ingest
+///
+/// Under `ingest`.
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ingest", extend("x-level" = "advanced", "x-read-by" = ["ingest"]))]
 pub struct IngestSettings {
-    /// The number of writers, each of which stores events on its own database connection. 1 to 64.
+    /// The connections that store events. With too few, a slow commit delays other sources. With
+    /// too many, batches are smaller, so each event costs more.
+    #[serde(with = "Count::<1, 64>", default = "default::number::<usize, 4>")]
+    #[schemars(extend("x-level" = "unstable"))]
     pub writers: usize,
-    /// The maximum number of database connections that one process opens.
+
+    /// The [database connections](../guides/sizing.md) of one process. The default is
+    /// `writers` + 9. With too few, rejected requests and duplicates are recorded late.
+    #[serde(with = "Count::<MIN_CONNECTIONS, MAX_CONNECTIONS>", default)]
+    #[schemars(extend("default" = 13, "x-level" = "unstable"))]
     pub max_connections: u32,
-    /// The memory for all request bodies together, in bytes. At least 1 MiB.
+
+    /// The memory for all request bodies, at least `1MiB`. If it is too low, bursts get 503. If it
+    /// is too high, a burst can exhaust the memory of the process, which needs about half as much
+    /// again, and `256MiB` more.
+    #[serde(with = "Size::<MEBIBYTE>", default = "default::mebibytes::<256>")]
+    #[schemars(extend("x-level" = "unstable"))]
     pub byte_budget: u64,
-    /// How long a request waits for the database before it gets 503, at least 100 ms.
+
+    /// How long a request waits for the database before it gets 503. At least `100ms`. If it is too
+    /// short, a brief failover rejects events. If it is too long, providers time out first.
+    #[serde(with = "Span::<100>", default = "default::seconds::<10>")]
     pub commit_deadline: Duration,
-    /// How long ingest keeps a webhook in memory after its 503, and still tries to store it.
+
+    /// How long ingest
+    /// [holds a webhook in memory](../guides/failover.md#what-ingest-does-during-an-outage) after
+    /// its 503, to store it when the database returns. At least `1s`. If it is too short, an outage
+    /// loses the webhooks of providers that never retry.
+    #[serde(default)]
+    #[schemars(extend("x-default" = "as long as memory allows"))]
     pub hold_for: HoldFor,
 }
 
@@ -52,32 +71,24 @@ pub enum HoldFor {
     Off,
 }
 
+impl<'de> Deserialize<'de> for HoldFor {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        parsed(from, parse_hold_for)
+    }
+}
+
+hooks_input::schema!(HoldFor, "hold_for", |generator| {
+    "anyOf": [generator.subschema_for::<Span<0>>(), {"enum": ["off"]}],
+});
+
 impl IngestSettings {
-    /// Reads the section. The table collects the errors.
-    pub fn read(table: ConfigTable<'_>) -> Self {
-        let writers = table.count("writers", 1, 64).unwrap_or(4) as usize;
-        let settings = Self {
-            writers,
-            max_connections: table
-                .max_connections(MIN_CONNECTIONS, writers + CONNECTIONS_BESIDES_WRITERS),
-            byte_budget: table.size("byte_budget").unwrap_or(DEFAULT_BYTE_BUDGET),
-            commit_deadline: table
-                .duration("commit_deadline")
-                .unwrap_or(DEFAULT_COMMIT_DEADLINE),
-            hold_for: table.parsed("hold_for", parse_hold_for).unwrap_or_default(),
-        };
-
-        if settings.byte_budget < MIN_BYTE_BUDGET {
-            table.reject("byte_budget", "must be at least 1MiB");
+    /// Reads the section, and reports its errors to `file`.
+    pub fn read(file: &mut Sections<'_>) -> Self {
+        let mut settings: Self = file.read("ingest");
+        // Zero is out of range, so it means that the key is missing.
+        if settings.max_connections == 0 {
+            settings.max_connections = settings.writers as u32 + CONNECTIONS_BESIDES_WRITERS;
         }
-        if settings.commit_deadline < MIN_COMMIT_DEADLINE {
-            table.reject(
-                "commit_deadline",
-                "must be at least 100ms, so that commits have time to finish",
-            );
-        }
-
-        table.finish();
         settings
     }
 
@@ -93,7 +104,7 @@ impl IngestSettings {
         }
 
         match size::parse(&text) {
-            Ok(size) if size >= MIN_BYTE_BUDGET => Ok(size.min(self.byte_budget)),
+            Ok(size) if size >= MEBIBYTE => Ok(size.min(self.byte_budget)),
             _ => Err("set HOOKS_MAX_BODY_SIZE to a size of at least 1MiB, such as 25MiB".into()),
         }
     }
@@ -105,7 +116,7 @@ fn parse_hold_for(text: &str) -> Result<HoldFor, FieldError> {
     }
 
     let duration = duration::parse(text)?;
-    if duration < MIN_HOLD_FOR {
+    if duration < Duration::from_secs(1) {
         return Err(format!("`{text}` is too short: use at least 1s, or `off`").into());
     }
     Ok(HoldFor::AtMost(duration))

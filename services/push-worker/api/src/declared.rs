@@ -120,18 +120,11 @@ fn check_keys(entry: &Value) -> Validation<Members> {
     };
 
     let keys = valid_keys();
-    let mut errors: Vec<_> = members
+    let errors: Vec<_> = members
         .keys()
         .filter(|name| !keys.contains(name))
         .map(|name| unknown_key_error(name, &keys))
         .collect();
-    if members
-        .get("on_failure")
-        .is_some_and(|value| value == "park")
-    {
-        let advice = "`park` is a name of 1.x; write `continue`";
-        errors.push(FieldError::new("on_failure", advice));
-    }
 
     if errors.is_empty() {
         Ok(members.clone())
@@ -148,10 +141,7 @@ fn unknown_key_error(name: &str, valid_keys: &[String]) -> FieldError {
     }
 
     let valid_keys: Vec<&str> = valid_keys.iter().map(String::as_str).collect();
-    match hooks_core::config::rename_advice(name, &valid_keys) {
-        Some(advice) => FieldError::new(name, advice),
-        None => hooks_input::body::unknown(name, &valid_keys),
-    }
+    hooks_input::settings::unknown_key(name, &valid_keys)
 }
 
 /// Returns a member unchanged, or None if its value needs a variable or a file. `source` and `url`

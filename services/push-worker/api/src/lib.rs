@@ -12,7 +12,6 @@ pub mod oauth2;
 mod ordering;
 pub mod rejection;
 mod removed_credential;
-pub mod retention;
 mod retry;
 pub mod settings;
 mod signing;

@@ -174,7 +174,7 @@ async fn prepare<'a>(
     // process cannot cause a timeout.
     let max_wait = spare_lease(job)
         .unwrap_or_default()
-        .min(subscription.config.push.limits.attempt_timeout);
+        .min(subscription.config.push.attempt_timeout);
     let mut script_output =
         script::run(scripts, subscription, &event, max_wait, reservation).await?;
 
@@ -287,7 +287,7 @@ async fn load_whole_event(
 /// it. Returns None if the rest of the lease is too short for the attempt and the margin.
 fn spare_lease(job: &Job) -> Option<Duration> {
     let subscription = &job.subscription;
-    let needed = subscription.timeout + subscription.config.push.limits.margin;
+    let needed = subscription.timeout + subscription.config.push.margin;
     job.lease_until
         .checked_duration_since(Instant::now() + needed)
 }

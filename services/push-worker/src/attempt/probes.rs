@@ -53,7 +53,7 @@ async fn start(context: &RequestContext, limit: usize) -> Result<Vec<Probe>, Sto
     let probes = store::start_probes(
         &connection,
         limit,
-        config.push.limits.lease,
+        config.push.lease,
         &config.paused_sources,
     )
     .await?;

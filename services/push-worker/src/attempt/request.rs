@@ -60,7 +60,7 @@ pub async fn resolve(
     network: &Network,
     subscription: &PreparedSubscription,
 ) -> Result<Destination, AttemptResult> {
-    let policy = &subscription.config.push.delivery.policy;
+    let policy = &subscription.config.push.policy;
     let deadline = Instant::now() + subscription.timeout;
 
     let url = policy

@@ -133,10 +133,9 @@ impl HttpSender {
         let tls = hooks_http1::tls().map_err(|error| format!("TLS cannot be set up: {error}"))?;
 
         let proxy = settings
-            .delivery
             .proxy
             .as_deref()
-            .map(|url| Proxy::parse(url, settings.delivery.proxied.clone()))
+            .map(|url| Proxy::parse(url, settings.proxied.clone()))
             .transpose()
             .map_err(|error| format!("push.proxy {error}"))?;
 

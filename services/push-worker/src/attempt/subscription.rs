@@ -51,7 +51,7 @@ impl PreparedSubscription {
             .retry
             .as_ref()
             .and_then(|value| RetrySchedule::from_value(value).ok());
-        let timeout = config.push.limits.timeout(settings.timeout);
+        let timeout = config.push.time_limits().timeout(settings.timeout);
 
         let decrypted = decrypted_settings(stored, keyring);
         let template = match &decrypted {
@@ -66,7 +66,7 @@ impl PreparedSubscription {
             id: stored.id.clone(),
             history_url: history_url(&settings.url),
             template,
-            schedule: schedule.unwrap_or_else(|| config.push.delivery.retry.clone()),
+            schedule: schedule.unwrap_or_else(|| config.push.retry.clone()),
             timeout,
             renewal: Renewal::new(stored, keyring, sources, timeout),
             settings: decrypted.unwrap_or_else(|_| settings.clone()),
@@ -82,7 +82,7 @@ impl PreparedSubscription {
     /// How many bytes of any other response an attempt stores.
     pub fn stored_failure_bytes(&self) -> usize {
         let setting = self.stored_success_bytes();
-        if setting == 0 && self.config.push.delivery.record_error_responses {
+        if setting == 0 && self.config.push.record_error_responses {
             return MAX_STORED_RESPONSE_BYTES;
         }
         setting

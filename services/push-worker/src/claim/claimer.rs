@@ -234,7 +234,7 @@ impl Claimer {
             lease: LeaseTerms {
                 protocol: self.identity.protocol,
                 worker: self.identity.name.clone(),
-                length: config.push.limits.lease,
+                length: config.push.lease,
             },
             sources: work.sources,
             subscriptions: work.subscriptions,

@@ -129,7 +129,7 @@ fn build_job(
         was_healthy: locked.is_healthy(),
         fetched: fetched.clone(),
         claimed_at: locked.read_at,
-        lease_until: batch.started_at + subscriptions.config().push.limits.lease,
+        lease_until: batch.started_at + subscriptions.config().push.lease,
         recheck,
         pending_sample,
         reservation,

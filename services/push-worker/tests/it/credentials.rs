@@ -213,7 +213,7 @@ async fn token_url_is_checked_before_every_token_request() {
     let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
     rig.events(1).await;
     let mut config = rig.config("");
-    config.push.delivery.policy = Policy::parse("127.0.0.1/32").expect("a policy");
+    config.push.policy = Policy::parse("127.0.0.1/32").expect("a policy");
 
     let _worker = rig.start(config, |dependencies| dependencies).await;
 

@@ -119,7 +119,7 @@ async fn internal_addresses_are_blocked_in_every_notation() {
 
     let sender = Arc::new(CountingSender(AtomicUsize::new(0)));
     let mut config = rig.config(LONG_WAIT);
-    config.push.delivery.policy = Policy::default();
+    config.push.policy = Policy::default();
     let counting = sender.clone();
     let dependencies = |dependencies: Dependencies| Dependencies {
         wrap_sender: Arc::new(move |_| counting.clone()),

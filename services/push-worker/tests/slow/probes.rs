@@ -153,7 +153,7 @@ async fn probes_follow_the_status_retry_after_and_the_destination_policy() {
     worker.stop().await;
 
     let mut config = rig.config(LONG_WAIT);
-    config.push.delivery.policy = Policy::default();
+    config.push.policy = Policy::default();
     let worker = rig.start(config, |dependencies| dependencies).await;
     probe(&rig).await;
     wait_for(&rig, "probe_failed").await;

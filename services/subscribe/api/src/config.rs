@@ -1,76 +1,85 @@
-//! The section `subscribe` of hooks.yaml. `shared/docs/reference/configuration.md` describes its
-//! keys for users.
+//! The section `subscribe` of hooks.yaml.
 
 use hooks_core::FieldError;
-use hooks_core::config::ConfigTable;
+use hooks_core::config::{MAX_CONNECTIONS, Sections};
+use hooks_input::settings::{Count, Size, Span, default};
+use schemars::JsonSchema;
+use serde::Deserialize;
 use std::time::Duration;
-
-// The defaults and limits that the configuration reference documents.
-const DEFAULT_KEEPALIVE: Duration = Duration::from_secs(15);
-const MIN_KEEPALIVE: Duration = Duration::from_millis(100);
-const DEFAULT_RING_BYTES: u64 = 16 << 20;
-const DEFAULT_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The minimum number of database connections: one each for LISTEN, new events and the pool.
 const MIN_CONNECTIONS: u64 = 3;
 /// By default, `max_connections` is `backfill_reads` plus this number: two connections for LISTEN
 /// and new events, and four for other requests.
-const CONNECTIONS_BESIDES_BACKFILL: usize = 6;
+const CONNECTIONS_BESIDES_BACKFILL: u32 = 6;
 
-/// The settings in the section `subscribe`.
-#[derive(Debug, Clone)]
+/// # Subscribe
+///
+/// Under `subscribe`.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "subscribe", extend("x-read-by" = ["subscribe"]))]
 pub struct SubscribeSettings {
-    /// The time between keepalive comments, at least 100 ms.
-    pub keepalive: Duration,
-    /// The size of each source's *ring*, the cache of its newest events.
-    pub ring_bytes: u64,
-    /// How many database reads may run at once for listeners that are behind, 1 to 1,024.
-    pub backfill_reads: usize,
-    /// The maximum number of database connections of one process.
-    pub max_connections: u32,
-    /// Clients that read nothing for this long are disconnected.
-    pub stall_timeout: Duration,
-    /// The origins of web pages that may use the service (CORS).
+    /// The origins of web pages that may read [streams](stream.md) (CORS), such as
+    /// `https://app.example.com`. No patterns.
+    #[serde(default)]
     pub allow_origins: Vec<String>,
+
+    /// The time between keepalive comments on a stream, at least `100ms`. If it is too long,
+    /// proxies close idle streams.
+    #[serde(with = "Span::<100>", default = "default::seconds::<15>")]
+    #[schemars(extend("x-level" = "unstable"))]
+    pub keepalive: Duration,
+
+    /// Disconnects a client that reads nothing for this long. It must be longer than `keepalive`.
+    #[serde(with = "Span::<0>", default = "default::seconds::<60>")]
+    #[schemars(extend("x-level" = "advanced"))]
+    pub stall_timeout: Duration,
+
+    /// The memory for the newest events of each source with listeners. If it is too small, slower
+    /// listeners read from the database.
+    #[serde(with = "Size::<0>", default = "default::mebibytes::<16>")]
+    #[schemars(extend("x-level" = "unstable"))]
+    pub ring_bytes: u64,
+
+    /// The concurrent database reads for listeners that are behind. With too few, they catch up
+    /// slowly after a restart. With too many, they compete with ingest.
+    #[serde(with = "Count::<1, 1024>", default = "default::number::<usize, 16>")]
+    #[schemars(extend("x-level" = "unstable"))]
+    pub backfill_reads: usize,
+
+    /// The [database connections](../guides/sizing.md) of one process. The default is
+    /// `backfill_reads` + 6. With too few, listeners wait to catch up.
+    #[serde(with = "Count::<MIN_CONNECTIONS, MAX_CONNECTIONS>", default)]
+    #[schemars(extend("default" = 22, "x-level" = "unstable"))]
+    pub max_connections: u32,
 }
 
 impl SubscribeSettings {
-    /// Reads the section. Invalid values are reported through `table`, which collects the errors.
-    pub fn read(table: ConfigTable<'_>) -> Self {
-        let backfill_reads = table.count("backfill_reads", 1, 1024).unwrap_or(16) as usize;
-        let settings = Self {
-            keepalive: table.duration("keepalive").unwrap_or(DEFAULT_KEEPALIVE),
-            ring_bytes: table.size("ring_bytes").unwrap_or(DEFAULT_RING_BYTES),
-            backfill_reads,
-            max_connections: table.max_connections(
-                MIN_CONNECTIONS,
-                backfill_reads + CONNECTIONS_BESIDES_BACKFILL,
-            ),
-            stall_timeout: table
-                .duration("stall_timeout")
-                .unwrap_or(DEFAULT_STALL_TIMEOUT),
-            allow_origins: table.texts("allow_origins").unwrap_or_default(),
-        };
-
-        for (index, text) in settings.allow_origins.iter().enumerate() {
-            if let Err(message) = check_origin(text) {
-                table.reject(&format!("allow_origins[{index}]"), message);
-            }
+    /// Reads the section, and reports its errors to `file`.
+    pub fn read(file: &mut Sections<'_>) -> Self {
+        let mut settings: Self = file.read("subscribe");
+        // Zero is out of range, so it means that the key is missing.
+        if settings.max_connections == 0 {
+            settings.max_connections =
+                settings.backfill_reads as u32 + CONNECTIONS_BESIDES_BACKFILL;
         }
 
-        if settings.keepalive < MIN_KEEPALIVE {
-            table.reject("keepalive", "must be at least 100ms");
-        }
-        if settings.stall_timeout <= settings.keepalive {
-            table.reject(
-                "stall_timeout",
-                "must be longer than subscribe.keepalive, because idle clients receive nothing in \
-                 between",
-            );
-        }
-
-        table.finish();
+        file.report("subscribe", settings.check().err());
         settings
+    }
+
+    fn check(&self) -> Result<(), FieldError> {
+        for (index, text) in self.allow_origins.iter().enumerate() {
+            check_origin(text).map_err(|error| error.within(&format!("allow_origins[{index}]")))?;
+        }
+
+        if self.stall_timeout <= self.keepalive {
+            let message = "must be longer than subscribe.keepalive, because idle clients receive \
+                nothing in between";
+            return Err(FieldError::new("stall_timeout", message));
+        }
+        Ok(())
     }
 }
 

@@ -4,9 +4,10 @@
 //! not refer to environment variables or files. Otherwise a custom response (`ack`) could reveal
 //! ingest's environment.
 
-use super::table::{ConfigTable, ErrorCollector};
-use super::{Config, ManagedState, Source, check_name, source};
+use super::source_keys::SourceReader;
+use super::{Config, ManagedState, Source, check_name};
 use crate::FieldError;
+use hooks_input::settings::Reader;
 use serde_json::{Map, Value};
 use std::path::Path;
 
@@ -38,30 +39,25 @@ impl Config {
         let members = Value::Object(members);
         check_size(&members).map_err(|error| vec![error])?;
 
-        let errors = ErrorCollector::default();
-        if let Err(error) = check_name(name) {
-            errors.add("name", error.message);
-        }
-        reject_keys(settings, verifier, &errors);
-        reject_null_characters(&members, &errors);
+        let mut errors = Vec::new();
+        errors.extend(check_name(name).err().map(|error| error.within("name")));
+        reject_keys(settings, verifier, &mut errors);
+        reject_null_characters(&members, &mut errors);
 
-        let reader = source::SourceReader {
-            name,
+        let reader = SourceReader {
+            reader: Reader::LENIENT,
             defaults: &self.source_defaults,
             folder: Path::new(""),
             with_secrets: false,
             with_recovery_credential: true,
         };
-        let source = reader.read(ConfigTable::literal(&members, &errors));
-
-        let errors = errors.into_vec();
-        if errors.is_empty() {
-            Ok(Source {
+        match reader.read(name, &members) {
+            Ok(source) if errors.is_empty() => Ok(Source {
                 managed: Some(ManagedState::default()),
                 ..source
-            })
-        } else {
-            Err(errors)
+            }),
+            Ok(_) => Err(errors),
+            Err(more) => Err([errors, more].concat()),
         }
     }
 }
@@ -83,15 +79,15 @@ fn check_size(members: &Value) -> Result<(), FieldError> {
 }
 
 /// Reports the keys that a managed source must not have.
-fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &ErrorCollector) {
+fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &mut Vec<FieldError>) {
     for key in settings.keys().map(String::as_str) {
         if FILE_KEYS.contains(&key) {
-            errors.add(key, USE_THE_FILE);
+            errors.push(FieldError::new(key, USE_THE_FILE));
         } else if SEPARATE_KEYS.contains(&key) {
-            errors.add(
+            errors.push(FieldError::new(
                 key,
                 "is stored apart from the settings: remove it from them",
-            );
+            ));
         }
     }
 
@@ -99,25 +95,25 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &ErrorCo
     if let Some(recover) = settings.get("recover")
         && recover.get("api_url").is_some()
     {
-        errors.add("recover.api_url", USE_THE_FILE);
+        errors.push(FieldError::new("recover.api_url", USE_THE_FILE));
     }
 
     visit("verifier", verifier, &mut |path, key, _| {
         // Like `api_url`, `key_set_url` would choose where ingest sends requests.
         if FILE_KEYS_OF_VERIFIER.contains(&key) || key == "key_set_url" {
-            errors.add(path, USE_THE_FILE);
+            errors.push(FieldError::new(path, USE_THE_FILE));
         }
     });
 }
 
 /// Reports keys and strings with U+0000, which PostgreSQL cannot store.
-fn reject_null_characters(members: &Value, errors: &ErrorCollector) {
+fn reject_null_characters(members: &Value, errors: &mut Vec<FieldError>) {
     visit("", members, &mut |path, key, value| {
         if key.contains('\0') || value.as_str().is_some_and(|text| text.contains('\0')) {
-            errors.add(
+            errors.push(FieldError::new(
                 path.replace('\0', ""),
                 "contains the character U+0000: remove it",
-            );
+            ));
         }
     });
 }

@@ -4,33 +4,37 @@
 //! A program resolves only the environment references that it needs, so a worker never sees a
 //! provider's secret. All errors are reported together, each with its key and, if possible, its
 //! line.
+//!
+//! Each key is a field of a struct that derives `Deserialize` and `JsonSchema`. The comments of
+//! those structs and fields are written for users, because `cargo generate` makes the reference of
+//! them. `services/README.md` explains the attributes.
 
 pub mod dev;
 mod managed;
-mod reader;
 mod recover;
-mod renamed;
 mod retention;
 pub mod retention_key;
+mod sections;
 mod source;
-mod table;
+mod source_keys;
+mod top_level;
 
 pub use recover::{RecoverSettings, RecoveryProvider};
-pub use renamed::rename_advice;
 pub use retention::{Retention, RetentionSetting};
+pub use sections::{MAX_CONNECTIONS, Sections};
 pub use source::{DedupeWindow, ManagedState, Source, check_name};
-pub use table::ConfigTable;
+pub use top_level::TopLevelKeys;
 
 use crate::{FieldError, Secret};
+use hooks_input::settings::Reader;
 use hooks_input::variables::Env;
 use hooks_input::yaml;
 use ipnet::IpNet;
-use reader::TopLevelReader;
+use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use table::ErrorCollector;
 
 /// The source of the relay's own events.
 pub const SYSTEM_SOURCE: &str = "hooks.system";
@@ -105,9 +109,11 @@ impl Service {
 }
 
 /// How to open the LISTEN connection.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(from = "String")]
 pub enum ListenSetting {
     /// Connect to `database_url`.
+    #[default]
     Same,
     /// Connect to another URL, which bypasses a transaction pooler.
     Url(Secret),
@@ -115,23 +121,28 @@ pub enum ListenSetting {
     Off,
 }
 
-/// The sections that belong to services. A program ignores those that it does not read.
-const SECTIONS: [&str; 4] = ["ingest", "subscribe", "push", "inspector"];
+impl From<String> for ListenSetting {
+    fn from(text: String) -> Self {
+        match text.as_str() {
+            "" => Self::Same,
+            "off" => Self::Off,
+            _ => Self::Url(text.into()),
+        }
+    }
+}
 
-/// The error for the removed section `outboxes`. It explains the upgrade, because just deleting the
-/// section would leave events behind in the outbox.
-const OUTBOX_REMOVED: &str = "hooks no longer has an outbox. Switch your application to publishing \
-    over HTTP, let 1.2.0 drain the outbox, and then drop the schema `hooks` in that database and \
-    remove this section. The upgrade guide has the steps";
+hooks_input::schema!(ListenSetting, "listen", |_| {
+    "anyOf": [{"type": "string"}, {"enum": ["off"]}],
+});
 
 /// The part of hooks.yaml that one program reads: the common keys, and the sections that it needs.
 pub trait ReadConfig {
-    /// Reads the program's sections from `root`, the top-level mapping, which also collects errors.
-    fn read(common: Config, root: &ConfigTable<'_>) -> Self;
+    /// Reads the program's sections from `file`, which also collects the errors.
+    fn read(common: Config, file: &mut Sections<'_>) -> Self;
 }
 
 impl ReadConfig for Config {
-    fn read(common: Config, _root: &ConfigTable<'_>) -> Self {
+    fn read(common: Config, _file: &mut Sections<'_>) -> Self {
         common
     }
 }
@@ -292,30 +303,21 @@ pub fn parse<T: ReadConfig>(
         file: file.to_owned(),
         errors: vec![(invalid.line, invalid.error)],
     })?;
-    let errors = ErrorCollector::default();
-
-    let root = ConfigTable::new("", Some(&tree), env, &errors);
-    let reader = TopLevelReader {
+    let mut sections = Sections {
+        written: &tree,
+        reader: Reader::with_variables(env),
         service,
-        folder: folder.to_path_buf(),
-        errors: &errors,
+        errors: Vec::new(),
     };
 
-    let mut common = reader.read(&root);
-    common.hash = hex::encode(&Sha256::digest(text.as_bytes())[..8]);
-    let config = T::read(common, &root);
-    if root.has("outboxes") {
-        root.skip(&["outboxes"]);
-        root.reject("outboxes", OUTBOX_REMOVED);
-    }
-    root.skip(&SECTIONS);
-    root.finish();
+    let hash = hex::encode(&Sha256::digest(text.as_bytes())[..8]);
+    let common = top_level::read(&mut sections, folder, hash);
+    let config = T::read(common, &mut sections);
 
-    let errors = errors.into_vec();
-    if errors.is_empty() {
+    if sections.errors.is_empty() {
         Ok(config)
     } else {
-        Err(ConfigError::with_lines(file, text, errors))
+        Err(ConfigError::with_lines(file, text, sections.errors))
     }
 }
 

@@ -1,12 +1,10 @@
 //! The setting `recover` of a source: where to ask for events that the provider could not deliver.
 
-use super::table::ConfigTable;
 use crate::{FieldError, Secret};
-use std::ops::RangeInclusive;
+use hooks_input::settings::{DAY, HttpUrl, Id, MINUTE, Reader, SecretText, Span, Written};
+use schemars::JsonSchema;
+use serde::Deserialize;
 use std::time::Duration;
-
-/// The allowed range of the setting `every`.
-const INTERVALS: RangeInclusive<Duration> = Duration::from_mins(1)..=Duration::from_hours(24);
 
 /// How ingest asks a provider for missed events.
 #[derive(Debug, Clone)]
@@ -56,14 +54,6 @@ impl RecoveryProvider {
             Self::Stripe { .. } => Duration::from_hours(1),
         }
     }
-
-    /// The member of `recover` that has the credential.
-    fn credential_key(&self) -> &'static str {
-        match self {
-            Self::GitHub { app: None, .. } => "token",
-            Self::GitHub { app: Some(_), .. } | Self::Stripe { .. } => "key",
-        }
-    }
 }
 
 impl RecoverSettings {
@@ -92,112 +82,181 @@ impl RecoverSettings {
             _ => Err(format!("`with: {name}` needs `verifier: {name}` in the same source").into()),
         }
     }
+}
 
-    /// Reads the mapping `recover`. Without `with_secrets`, only checks that the credential is set.
-    pub(super) fn read(table: ConfigTable<'_>, with_secrets: bool) -> Option<Self> {
-        let provider = match table.text("with").as_deref() {
-            Some("github") => read_github(&table)?,
-            Some("stripe") => RecoveryProvider::Stripe {
-                hook: table.text("hook"),
+/// # Recovery
+///
+/// Under `sources.<name>.recover`. For GitHub, set one of `repository`, `organization` and `app`.
+/// See [Handle an outage](../guides/outage.md).
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "recover", extend("x-reload" = true, "x-read-by" = ["ingest"]))]
+pub(super) struct RecoverKeys {
+    /// The provider. The source must use the preset of that name.
+    with: ProviderName,
+
+    /// GitHub: the repository that has the webhook, such as `acme/shop`.
+    repository: Option<String>,
+
+    /// GitHub: the organization that has the webhook.
+    #[schemars(with = "Option<Id>")]
+    organization: Option<String>,
+
+    /// GitHub: the id of the app that has the webhook.
+    #[schemars(with = "Option<Id>")]
+    app: Option<String>,
+
+    /// GitHub: the number at the end of the webhook's page; required with `repository` and
+    /// `organization`. Stripe: the endpoint's id (`we_…`); optional if only one endpoint's URL ends
+    /// in `/ingest/<name>`.
+    #[schemars(with = "Option<Id>")]
+    hook: Option<String>,
+
+    /// GitHub, with `repository` or `organization`: a token with the permission "Webhooks", read
+    /// and write.
+    #[serde(default)]
+    token: Written<SecretText>,
+
+    /// GitHub, with `app`: the app's private key in PEM format. Stripe: a restricted key that can
+    /// read "Events" and "Webhook Endpoints".
+    #[serde(default)]
+    key: Written<SecretText>,
+
+    /// The time between checks, from `1m` to `1d`.
+    #[serde(with = "Span::<MINUTE, DAY>", default)]
+    #[schemars(extend("x-default" = "`5m` for GitHub, `1h` for Stripe"))]
+    every: Option<Duration>,
+
+    /// For GitHub Enterprise Server, such as `https://github.example.com/api/v3`. It needs HTTPS,
+    /// except on loopback.
+    #[serde(with = "HttpUrl", default)]
+    #[schemars(extend("x-default" = "the provider's public API"))]
+    api_url: Option<String>,
+}
+
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+enum ProviderName {
+    GitHub,
+    Stripe,
+}
+
+impl RecoverKeys {
+    /// Checks the keys together. Without a `reader`, only checks that the credential is set.
+    pub(super) fn into_settings(
+        mut self,
+        reader: Option<Reader<'_>>,
+    ) -> Result<RecoverSettings, FieldError> {
+        let provider = match self.with {
+            ProviderName::GitHub => self.take_github_webhook()?,
+            ProviderName::Stripe => RecoveryProvider::Stripe {
+                hook: self.hook.take(),
             },
+        };
+        let credential = self.take_credential(&provider, reader)?;
+
+        let left_over = [
+            ("repository", self.repository.is_some()),
+            ("organization", self.organization.is_some()),
+            ("app", self.app.is_some()),
+            ("hook", self.hook.is_some()),
+            ("token", self.token.is_set()),
+            ("key", self.key.is_set()),
+        ];
+        if let Some((key, _)) = left_over.into_iter().find(|(_, is_set)| *is_set) {
+            let message = "does not apply to this kind of webhook: remove it";
+            return Err(FieldError::new(key, message));
+        }
+
+        let api_url = match self.api_url {
+            Some(url) => encrypted_or_local(url)?,
+            None => provider.default_api_url().to_owned(),
+        };
+        Ok(RecoverSettings {
+            every: self.every.unwrap_or(provider.default_interval()),
+            provider,
+            api_url,
+            credential,
+        })
+    }
+
+    /// A webhook on GitHub belongs to a repository, an organization or an app.
+    fn take_github_webhook(&mut self) -> Result<RecoveryProvider, FieldError> {
+        let owners = (
+            self.repository.take(),
+            self.organization.take(),
+            self.app.take(),
+        );
+        let owner_path = match owners {
+            (Some(name), None, None) => format!("repos/{}", github_name("repository", name, 2)?),
+            (None, Some(name), None) => format!("orgs/{}", github_name("organization", name, 1)?),
+            (None, None, Some(app)) => {
+                return Ok(RecoveryProvider::GitHub {
+                    hook: "app/hook".to_owned(),
+                    app: Some(github_name("app", app, 1)?),
+                });
+            }
             _ => {
-                table.reject("with", "must be github or stripe");
-                return None;
+                let message =
+                    "set one of `repository`, `organization` and `app`, to where the webhook is";
+                return Err(FieldError::new("repository", message));
             }
         };
 
-        let every = table
-            .duration("every")
-            .unwrap_or_else(|| provider.default_interval());
-        if !INTERVALS.contains(&every) {
-            table.reject("every", "must be from 1m to 1d");
-        }
-        let api_url = table
-            .parsed("api_url", parse_api_url)
-            .unwrap_or_else(|| provider.default_api_url().to_owned());
+        let problem = match self.hook.take().map(|text| text.parse::<i64>()) {
+            Some(Ok(hook @ 1..)) => {
+                return Ok(RecoveryProvider::GitHub {
+                    hook: format!("{owner_path}/hooks/{hook}"),
+                    app: None,
+                });
+            }
+            Some(_) => "must be a whole number",
+            None => "is missing",
+        };
+        let message =
+            format!("{problem}: it is the number at the end of the webhook's page on GitHub");
+        Err(FieldError::new("hook", message))
+    }
 
-        let key = provider.credential_key();
-        if !table.has(key) {
-            table.reject(key, "is missing: ingest needs it to ask the provider");
+    fn take_credential(
+        &mut self,
+        provider: &RecoveryProvider,
+        reader: Option<Reader<'_>>,
+    ) -> Result<Secret, FieldError> {
+        let (key, written) = match provider {
+            RecoveryProvider::GitHub { app: None, .. } => ("token", &mut self.token),
+            _ => ("key", &mut self.key),
+        };
+        let written = std::mem::take(written);
+        if !written.is_set() {
+            let message = "is missing: ingest needs it to ask the provider";
+            return Err(FieldError::new(key, message));
         }
-        let credential = if with_secrets {
-            read_credential(&table, &provider)
-        } else {
-            table.raw(key).map(|_| Secret::default())
+        let Some(reader) = reader else {
+            return Ok(Secret::default());
         };
 
-        table.finish();
-        Some(Self {
-            provider,
-            api_url,
-            every,
-            credential: credential?,
-        })
-    }
-}
-
-fn read_credential(table: &ConfigTable<'_>, provider: &RecoveryProvider) -> Option<Secret> {
-    let key = provider.credential_key();
-    let text = table.text(key)?;
-
-    let is_pem = matches!(provider, RecoveryProvider::GitHub { app: Some(_), .. });
-    let is_token = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
-    if !is_pem && !is_token {
-        table.reject(key, "is empty, or contains a space or a line break");
-    }
-    Some(Secret::from(text))
-}
-
-/// Reads which GitHub webhook to ask about. It belongs to a repository, an organization or an app.
-fn read_github(table: &ConfigTable<'_>) -> Option<RecoveryProvider> {
-    let owner_keys = ["repository", "organization", "app"];
-    if owner_keys.iter().filter(|key| table.has(key)).count() != 1 {
-        table.reject(
-            "repository",
-            "set one of `repository`, `organization` and `app`, to where the webhook is",
-        );
-        return None;
-    }
-
-    if table.has("app") {
-        let app = table.parsed("app", |text| parse_name(text, 1))?;
-        return Some(RecoveryProvider::GitHub {
-            hook: "app/hook".to_owned(),
-            app: Some(app),
-        });
-    }
-
-    let owner_path = match table.parsed("repository", |text| parse_name(text, 2)) {
-        Some(repository) => format!("repos/{repository}"),
-        None => format!(
-            "orgs/{}",
-            table.parsed("organization", |text| parse_name(text, 1))?
-        ),
-    };
-    let Some(hook) = table.count("hook", 1, i64::MAX as u64) else {
-        if !table.has("hook") {
-            table.reject(
-                "hook",
-                "is missing: it is the number at the end of the webhook's page on GitHub",
-            );
+        let text: String = reader.read(key, &written.value)?;
+        let is_pem = matches!(provider, RecoveryProvider::GitHub { app: Some(_), .. });
+        let is_token = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
+        if !is_pem && !is_token {
+            let message = "is empty, or contains a space or a line break";
+            return Err(FieldError::new(key, message));
         }
-        return None;
-    };
-
-    Some(RecoveryProvider::GitHub {
-        hook: format!("{owner_path}/hooks/{hook}"),
-        app: None,
-    })
+        Ok(text.into())
+    }
 }
 
-/// Checks that a GitHub name has `parts` segments. For example, `acme/shop` has two.
-fn parse_name(text: &str, parts: usize) -> Result<String, FieldError> {
-    if text.split('/').count() == parts && text.split('/').all(is_plain_segment) {
-        return Ok(text.to_owned());
+/// Checks that the name in `key` has `parts` segments. For example, `acme/shop` has two.
+fn github_name(key: &str, name: String, parts: usize) -> Result<String, FieldError> {
+    if name.split('/').count() == parts && name.split('/').all(is_plain_segment) {
+        return Ok(name);
     }
 
     let example = if parts == 2 { "acme/shop" } else { "acme" };
-    Err(format!("`{text}` is not a name on GitHub: use one such as {example}").into())
+    let message = format!("`{name}` is not a name on GitHub: use one such as {example}");
+    Err(FieldError::new(key, message))
 }
 
 /// Whether a segment needs no escaping, and has no special meaning in a path.
@@ -206,14 +265,15 @@ fn is_plain_segment(segment: &str) -> bool {
     !matches!(segment, "" | "." | "..") && segment.bytes().all(is_plain)
 }
 
-/// Parses `api_url`.
+/// Checks `api_url`.
 ///
 /// Requests contain the credential, so they must be encrypted unless they stay on this machine.
-fn parse_api_url(text: &str) -> Result<String, FieldError> {
-    let address = hooks_input::url::absolute_url(text)?;
+fn encrypted_or_local(address: String) -> Result<String, FieldError> {
     let is_local = url::Url::parse(&address).is_ok_and(|url| hooks_net::remote::is_loopback(&url));
     if address.starts_with("https:") || is_local {
         return Ok(address);
     }
-    Err("must begin with https://, because requests contain the token".into())
+
+    let message = "must begin with https://, because requests contain the token";
+    Err(FieldError::new("api_url", message))
 }

@@ -1,9 +1,10 @@
 //! The settings that say how long data is kept.
 
-use super::table::ConfigTable;
 use crate::FieldError;
 use crate::timing::period;
-use hooks_input::variables::variable_name;
+use hooks_input::settings::{Expanded, Variable};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::time::Duration;
 
 /// How long data is stored. Values are ordered by length, so `Forever` is the greatest.
@@ -106,25 +107,56 @@ impl From<Retention> for RetentionSetting {
     }
 }
 
+/// Reads a period of at least [`Retention::SHORTEST`].
+impl<'de> Deserialize<'de> for RetentionSetting {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::read(Expanded::deserialize(from)?, Retention::SHORTEST).map_err(D::Error::custom)
+    }
+}
+
+/// Writes a default into the schema.
+impl Serialize for RetentionSetting {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(&self.value())
+    }
+}
+
+hooks_input::schema!(RetentionSetting, "period", |generator| {
+    "title": "period or `forever`",
+    "description": "How long data is kept: a whole number with a unit, such as `12h`, `30 days`, \
+        `4w`, `6mo` or `1y`. A month has 30 days, and a year has 365. `m` is refused, because it \
+        can mean months or minutes, so write `mo` or `min`.",
+    "anyOf": [
+        {
+            "type": "string",
+            "pattern": "^(0|([0-9]+ *(ms|s|(sec|second|min|minute|hr|hour|day|wk|week|mo|month|yr\
+                |year)s?|h|d|w|y) *)+)$",
+        },
+        {"enum": ["forever", 0]},
+        generator.subschema_for::<Variable>(),
+    ],
+});
+
 impl RetentionSetting {
-    /// Reads a key whose period must be at least `shortest`. None if it is missing or invalid.
-    pub fn read(table: &ConfigTable<'_>, key: &'static str, shortest: Duration) -> Option<Self> {
-        let variable = table.raw(key).and_then(variable_name);
-        let lacks_variable =
-            variable.is_some_and(|name| table.env()(&name).is_none_or(|value| value.is_empty()));
+    /// Reads a period without a minimum, for `#[serde(deserialize_with = "…")]`.
+    ///
+    /// # Errors
+    /// If the value is neither a period nor `forever`.
+    pub fn of_any_length<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::read(Expanded::deserialize(from)?, Duration::ZERO).map_err(D::Error::custom)
+    }
 
-        table.parsed(key, |text| {
-            if period::is_ambiguous(text) {
-                return Ok(Self::Ambiguous(text.to_owned()));
-            }
+    fn read(value: Expanded, shortest: Duration) -> Result<Self, FieldError> {
+        if period::is_ambiguous(&value.text) {
+            return Ok(Self::Ambiguous(value.text));
+        }
 
-            let retention = Retention::parse_at_least(text, shortest)?;
-            if lacks_variable {
-                Ok(Self::Default(retention))
-            } else {
-                Ok(Self::Written(retention))
-            }
-        })
+        let retention = Retention::parse_at_least(&value.text, shortest)?;
+        if value.lacks_variable {
+            Ok(Self::Default(retention))
+        } else {
+            Ok(Self::Written(retention))
+        }
     }
 
     /// The retention by this setting alone, whatever the database has recorded.

@@ -2,7 +2,7 @@
 //! its own role.
 
 use super::{LiveSources, MAX_SECRETS, SecretBinding, SecretField, SourceEntry, SourcesSnapshot};
-use crate::config::{self, Config, ConfigTable, ReadConfig, Retention, Service};
+use crate::config::{self, Config, ReadConfig, Retention, Sections, Service};
 use crate::secrets::sealed::Keyring;
 use crate::service::{Addresses, RetentionSettings, ServiceConfig, ServiceRuntime};
 use crate::{ExposeSecret as _, Secret};
@@ -403,7 +403,7 @@ async fn revision_is_reported_only_after_it_was_applied() {
 struct NoSection(Config);
 
 impl ReadConfig for NoSection {
-    fn read(common: Config, _root: &ConfigTable<'_>) -> Self {
+    fn read(common: Config, _file: &mut Sections<'_>) -> Self {
         Self(common)
     }
 }

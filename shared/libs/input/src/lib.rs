@@ -10,7 +10,6 @@ pub mod media_type;
 pub mod secret_file;
 pub mod settings;
 pub mod size;
-pub mod url;
 pub mod variables;
 pub mod yaml;
 

@@ -115,13 +115,6 @@ fn prepend_step(step: String, error: FieldError) -> FieldError {
     FieldError::new(step + &error.field, error.message)
 }
 
-/// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.
-pub fn variable_name(value: &Value) -> Option<String> {
-    let reference = value.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
-    let (name, _default) = reference.split_once(":-").unwrap_or((reference, ""));
-    Some(name.to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

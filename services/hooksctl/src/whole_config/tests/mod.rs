@@ -156,7 +156,7 @@ fn missing_keys_have_defaults() {
     );
 
     assert_eq!(config.ingest.writers, 4);
-    assert_eq!(config.push.delivery.retry.max_attempts(), 10);
+    assert_eq!(config.push.retry.max_attempts(), 10);
     assert_eq!(config.trusted_proxies.len(), 2);
     assert_eq!(
         config.warnings.len(),

@@ -1,93 +1,117 @@
-//! The section `inspector` of hooks.yaml. `shared/docs/reference/configuration.md` describes its
-//! keys for users.
+//! The section `inspector` of hooks.yaml.
 
 mod oidc;
 
 pub use oidc::OidcSettings;
 
-use hooks_core::config::{ConfigTable, RetentionSetting, Service};
+use hooks_core::config::{MAX_CONNECTIONS, RetentionSetting, Sections, Service};
 use hooks_core::{FieldError, Secret};
-use hooks_input::url::absolute_url;
-use hooks_push_api::retention::read_audit_retention;
+use hooks_input::settings::{Count, HttpUrl, MINUTE, Reader, Span, Written, default, parsed};
+use hooks_push_api::config::default_audit_retention;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 use std::time::Duration;
 use url::Url;
 
-const MIN_CONNECTIONS: u64 = 3;
-const DEFAULT_MAX_CONNECTIONS: usize = 10;
-const MIN_SESSION_TTL: Duration = Duration::from_secs(60);
-/// Thirty days.
-const DEFAULT_SESSION_TTL: Duration = Duration::from_secs(30 * 86_400);
-
-/// The validated section `inspector` of hooks.yaml.
-#[derive(Debug, Clone)]
+/// # Inspector
+///
+/// Under `inspector`.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "inspector", extend("x-read-by" = ["inspector"]))]
 pub struct InspectorSettings {
-    /// The host names under which the pages are available, in addition to loopback.
+    /// The inspector's host names, besides loopback and the host of `public_url`. Other hosts get
+    /// 421.
+    #[serde(default)]
     pub hosts: Vec<String>,
-    /// The address of the subscribe service, which `hooksctl login` saves.
+
+    /// The address at which users reach subscribe. `hooksctl login` saves it.
+    #[serde(with = "HttpUrl", default)]
+    #[schemars(extend("x-default" = "top-level `public_url`"))]
     pub subscribe_url: Option<String>,
-    /// How long a browser stays signed in, at least a minute.
+
+    /// How long a browser stays signed in, at least `1m`. A stolen cookie is valid for as long.
+    #[serde(with = "Span::<MINUTE>", default = "default::days::<30>")]
     pub session_ttl: Duration,
-    /// Whether cookies are `Secure`. None stands for `auto`, the default, which makes them `Secure`
-    /// if the page was requested over HTTPS. With `true` and plain HTTP, nobody can sign in.
+
+    /// Marks cookies as `Secure`. `auto` does so if the page was requested over HTTPS. With `true`
+    /// and plain HTTP, nobody can sign in.
+    #[serde(deserialize_with = "none_for_auto", default)]
+    #[schemars(with = "Value", extend("anyOf" = [{"type": "boolean"}, {"enum": ["auto"]}]))]
+    #[schemars(extend("default" = "auto"))]
     pub secure_cookies: Option<bool>,
-    /// How long the audit log is kept.
+
+    /// The retention of the audit log, at least `60s`. The default covers a yearly audit.
+    #[serde(default = "default_audit_retention")]
     pub audit_retention: RetentionSetting,
-    /// The maximum number of database connections that one process opens.
+
+    /// The [database connections](../guides/sizing.md) of one process. With too few, pages wait for
+    /// each other.
+    #[serde(
+        with = "Count::<3, MAX_CONNECTIONS>",
+        default = "default::number::<u32, 10>"
+    )]
+    #[schemars(extend("x-level" = "unstable"))]
     pub max_connections: u32,
-    /// Single sign-on, if it is configured.
+
+    /// A URL that the inspector requests twice a minute while
+    /// [alerts can arrive](../guides/alerts.md#notice-when-hooks-itself-is-down). It is a secret,
+    /// so take it from a variable, which only the inspector needs. An empty value means no
+    /// heartbeat.
+    #[serde(rename = "heartbeat_url", default)]
+    #[schemars(with = "HttpUrl")]
+    written_heartbeat_url: Written<String>,
+
+    /// Single sign-on with OpenID Connect.
     pub oidc: Option<OidcSettings>,
+
     /// The URL to request after each evaluation of problems. Always None outside the inspector.
+    #[serde(skip)]
     pub heartbeat_url: Option<Secret>,
 }
 
 impl InspectorSettings {
+    /// Reads the section, and reports its errors to `file`.
+    pub fn read(file: &mut Sections<'_>) -> Self {
+        let mut settings: Self = file.read("inspector");
+
+        // Other programs may lack the environment variables that hold the secrets.
+        let reader = (file.service == Service::Inspector).then_some(file.reader);
+        if let Some(oidc) = &mut settings.oidc {
+            file.report(
+                "inspector.oidc.client_secret",
+                oidc.read_secret(reader).err(),
+            );
+        }
+        if let Some(reader) = reader {
+            file.report(
+                "inspector.heartbeat_url",
+                settings.read_heartbeat_url(reader).err(),
+            );
+        }
+        settings
+    }
+
+    fn read_heartbeat_url(&mut self, reader: Reader<'_>) -> Result<(), FieldError> {
+        let text = self.written_heartbeat_url.read(reader, "")?;
+        self.heartbeat_url = parse_heartbeat_url(&text.unwrap_or_default())?;
+        Ok(())
+    }
+
     /// Whether single sign-on is the only way to sign in.
     pub fn requires_oidc(&self) -> bool {
         self.oidc.as_ref().is_some_and(|oidc| oidc.required)
     }
-
-    /// Reads the section. Errors are collected in `table` instead of being returned.
-    pub fn read(table: ConfigTable<'_>, service: Service) -> Self {
-        let mut oidc = None;
-        if table.raw("oidc").is_some() {
-            oidc = Some(OidcSettings::read(table.table("oidc"), service));
-        }
-
-        // Only the inspector reads the URL, because other programs may lack the environment
-        // variable that holds it.
-        let mut heartbeat_url = None;
-        if table.raw("heartbeat_url").is_some() && service == Service::Inspector {
-            heartbeat_url = table.parsed("heartbeat_url", parse_heartbeat_url).flatten();
-        }
-
-        let settings = Self {
-            oidc,
-            heartbeat_url,
-            max_connections: table.max_connections(MIN_CONNECTIONS, DEFAULT_MAX_CONNECTIONS),
-            hosts: table.texts("hosts").unwrap_or_default(),
-            subscribe_url: table.parsed("subscribe_url", absolute_url),
-            session_ttl: table.duration("session_ttl").unwrap_or(DEFAULT_SESSION_TTL),
-            secure_cookies: table
-                .parsed("secure_cookies", parse_secure_cookies)
-                .flatten(),
-            audit_retention: read_audit_retention(&table),
-        };
-        if settings.session_ttl < MIN_SESSION_TTL {
-            table.reject("session_ttl", "must be at least 1m");
-        }
-
-        table.finish();
-        settings
-    }
 }
 
-fn parse_secure_cookies(text: &str) -> Result<Option<bool>, FieldError> {
-    match text {
+fn none_for_auto<'de, D: Deserializer<'de>>(from: D) -> Result<Option<bool>, D::Error> {
+    parsed(from, |text| match text {
         "auto" => Ok(None),
         "true" => Ok(Some(true)),
         "false" => Ok(Some(false)),
-        _ => Err(format!("must be auto, true or false, not `{text}`").into()),
-    }
+        _ => Err("must be auto, true or false"),
+    })
 }
 
 /// Parses the heartbeat URL. An empty text, which an unset optional variable produces, means that

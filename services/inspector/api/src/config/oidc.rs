@@ -1,71 +1,68 @@
 //! `inspector.oidc`: single sign-on.
 
-use hooks_core::config::{ConfigTable, Service};
 use hooks_core::{FieldError, Secret};
+use hooks_input::settings::{DAY, HOUR, Id, Reader, SecretText, Span, Written, default, parsed};
 use hooks_net::remote::is_loopback;
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer};
 use std::time::Duration;
 use url::Url;
 
 /// Where the provider sends the browser back to.
 const CALLBACK: &str = "/login/oidc";
-const HOUR: Duration = Duration::from_secs(3600);
-const DAY: Duration = Duration::from_secs(86_400);
 
-/// The validated section `inspector.oidc` of hooks.yaml.
-#[derive(Debug, Clone)]
+/// # Single sign-on
+///
+/// Under `inspector.oidc`. Give all inspectors the same settings.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "oidc", extend("x-read-by" = ["inspector"]))]
 pub struct OidcSettings {
-    /// The identity provider's URL. It is not normalised, because issuers are compared as text.
+    /// The provider's URL, exactly as the provider writes it. HTTPS, except on loopback. If it
+    /// changes, every user needs a link from `hooksctl users connect`.
+    #[serde(deserialize_with = "issuer")]
     pub issuer: String,
-    /// The id under which the inspector is registered at the provider.
+
+    /// The id of the client that you registered at the provider.
+    #[serde(deserialize_with = "client_id")]
+    #[schemars(with = "Id")]
     pub client_id: String,
-    /// The client's secret. Always empty outside the inspector.
-    pub client_secret: Secret,
-    /// Where the provider sends the browser back to.
+
+    /// The client's secret. Only the inspector needs its variable.
+    #[serde(rename = "client_secret")]
+    written_secret: Written<SecretText>,
+
+    /// The inspector's address followed by `/login/oidc`. Register it at the provider.
+    #[serde(deserialize_with = "redirect_url")]
     pub redirect_url: String,
-    /// Whether access is limited to users whose accounts are connected to `issuer`.
+
+    /// Rejects passwords, and stops the sessions, personal tokens and invites of users who are not
+    /// connected to `issuer`. `hooksctl doctor` lists them beforehand.
+    #[serde(default)]
     pub required: bool,
-    /// How long a user keeps access after signing in at the provider, before having to do so again.
+
+    /// How long a sign-in at the provider counts, from `1h` to `90d`. Somebody whom the provider
+    /// removes keeps access for up to this long. A shorter time also applies to past sign-ins.
+    #[serde(with = "Span::<HOUR, { 90 * DAY }>", default = "default::days::<7>")]
     pub recheck_after: Duration,
+
+    /// The client's secret. Always empty outside the inspector.
+    #[serde(skip)]
+    pub client_secret: Secret,
 }
 
 impl OidcSettings {
-    pub(super) fn read(table: ConfigTable<'_>, service: Service) -> Self {
-        for key in ["issuer", "client_id", "client_secret", "redirect_url"] {
-            if table.raw(key).is_none() {
-                table.reject(
-                    key,
-                    "is missing: copy it from the client that you registered at the provider",
-                );
-            }
+    /// Sets `client_secret`. Without a `reader`, only checks how it is written.
+    pub(super) fn read_secret(&mut self, reader: Option<Reader<'_>>) -> Result<(), FieldError> {
+        let written = &self.written_secret.value;
+        if !written.is_string() {
+            return Err(hooks_input::yaml::NOT_A_STRING.into());
         }
 
-        if let Some(secret) = table.raw("client_secret")
-            && !secret.is_string()
-        {
-            table.reject("client_secret", hooks_input::yaml::NOT_A_STRING);
+        if let Some(reader) = reader {
+            self.client_secret = not_empty(&reader.read::<String>("", written)?)?.into();
         }
-        let secret = if service == Service::Inspector {
-            table.parsed("client_secret", not_empty)
-        } else {
-            None
-        };
-
-        let settings = Self {
-            issuer: table.parsed("issuer", secure_url).unwrap_or_default(),
-            client_id: table.parsed("client_id", not_empty).unwrap_or_default(),
-            client_secret: Secret::from(secret.unwrap_or_default()),
-            redirect_url: table
-                .parsed("redirect_url", redirect_url)
-                .unwrap_or_default(),
-            required: table.flag("required").unwrap_or(false),
-            recheck_after: table.duration("recheck_after").unwrap_or(7 * DAY),
-        };
-        if !(HOUR..=90 * DAY).contains(&settings.recheck_after) {
-            table.reject("recheck_after", "must be from 1h to 90d");
-        }
-
-        table.finish();
-        settings
+        Ok(())
     }
 
     /// The address of the inspector at which single sign-on works.
@@ -105,9 +102,20 @@ fn secure_url(text: &str) -> Result<String, FieldError> {
     )
 }
 
-fn redirect_url(text: &str) -> Result<String, FieldError> {
-    if !text.ends_with(CALLBACK) {
-        return Err(format!("must be the inspector's address followed by {CALLBACK}").into());
-    }
-    secure_url(text)
+/// The URL is not normalised, because issuers are compared as text.
+fn issuer<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    parsed(from, secure_url)
+}
+
+fn client_id<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    parsed(from, not_empty)
+}
+
+fn redirect_url<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    parsed(from, |text| {
+        if !text.ends_with(CALLBACK) {
+            return Err(format!("must be the inspector's address followed by {CALLBACK}").into());
+        }
+        secure_url(text)
+    })
 }

@@ -79,7 +79,7 @@ impl Client {
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Token, TokenError> {
-        let policy = &config.push.delivery.policy;
+        let policy = &config.push.policy;
         let url = policy
             .check_url(&self.settings.token_url)
             .map_err(ResolveError::Blocked)?;

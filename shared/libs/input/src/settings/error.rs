@@ -37,17 +37,25 @@ impl de::Error for FieldError {
 
     /// The reader adds the key to the path.
     fn unknown_field(key: &str, valid: &'static [&'static str]) -> Self {
-        let suggestion = suggestion(key, valid);
-        let mut names = valid.to_vec();
-        names.sort_unstable();
-
-        let names = names.join(", ");
-        format!("unknown key{suggestion}; valid keys here: {names}").into()
+        unknown_key(key, valid).message.into()
     }
 
     fn missing_field(key: &'static str) -> Self {
         Self::new(key, "is missing")
     }
+}
+
+/// The error for a key that is not among `valid`. It lists them, and suggests the nearest.
+pub fn unknown_key(key: &str, valid: &[&str]) -> FieldError {
+    let suggestion = suggestion(key, valid);
+    let mut names = valid.to_vec();
+    names.sort_unstable();
+
+    let names = names.join(", ");
+    FieldError::new(
+        key,
+        format!("unknown key{suggestion}; valid keys here: {names}"),
+    )
 }
 
 /// Asks about the valid name that is nearest to `written`. Empty if none is near.

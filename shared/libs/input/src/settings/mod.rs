@@ -34,6 +34,7 @@ mod reader;
 mod tests;
 mod written;
 
+pub use error::unknown_key;
 pub use formats::{
     Count, DAY, HOUR, HttpUrl, Id, MEBIBYTE, MINUTE, SECOND, SecretText, Size, Span, Variable,
     parsed,
