@@ -55,7 +55,7 @@ pub struct IngestSettings {
     /// its 503, to store it when the database returns. At least `1s`. If it is too short, an outage
     /// loses the webhooks of providers that never retry.
     #[serde(default)]
-    #[schemars(extend("x-default" = "as long as memory allows"))]
+    #[schemars(extend("x-otherwise" = "as long as memory allows"))]
     pub hold_for: HoldFor,
 }
 

@@ -124,13 +124,13 @@ pub(super) struct RecoverKeys {
 
     /// The time between checks, from `1m` to `1d`.
     #[serde(with = "Span::<MINUTE, DAY>", default)]
-    #[schemars(extend("x-default" = "`5m` for GitHub, `1h` for Stripe"))]
+    #[schemars(extend("x-otherwise" = "`5m` for GitHub, `1h` for Stripe"))]
     every: Option<Duration>,
 
     /// For GitHub Enterprise Server, such as `https://github.example.com/api/v3`. It needs HTTPS,
     /// except on loopback.
     #[serde(with = "HttpUrl", default)]
-    #[schemars(extend("x-default" = "the provider's public API"))]
+    #[schemars(extend("x-otherwise" = "the provider's public API"))]
     api_url: Option<String>,
 }
 

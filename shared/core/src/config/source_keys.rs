@@ -62,7 +62,7 @@ pub(super) struct SourceKeys {
     /// The source's full URL, exactly as you entered it at the provider. Schemes that sign the URL
     /// use it.
     #[serde(with = "HttpUrl", default)]
-    #[schemars(extend("x-default" = "top-level `ingest_url` and the request's path"))]
+    #[schemars(extend("x-otherwise" = "top-level `ingest_url` and the request's path"))]
     public_url: Option<String>,
 
     /// The accepted HTTP methods, in capital letters. Others get 405.
@@ -72,26 +72,26 @@ pub(super) struct SourceKeys {
     methods: Option<Vec<String>>,
 
     /// How long this source's events are stored, at least `60s`.
-    #[schemars(extend("x-default" = "top-level value", "x-read-by" = ["ingest", "push-worker"]))]
+    #[schemars(extend("x-otherwise" = "top-level value", "x-read-by" = ["ingest", "push-worker"]))]
     retention: Option<RetentionSetting>,
 
     /// How long a repeated request counts as a duplicate. With `recover` from Stripe, the default
     /// is `72h` whatever the top-level value.
-    #[schemars(extend("x-default" = "top-level value"))]
+    #[schemars(extend("x-otherwise" = "top-level value"))]
     dedupe_window: Option<DedupeWindow>,
 
     /// How far a signed timestamp may differ from the clock. A short window rejects late retries. A
     /// long one lets a captured request be replayed for longer. Listeners that catch up skip events
     /// older than this.
     #[serde(with = "Span::<0>", default)]
-    #[schemars(extend("x-default" = "the scheme's limit, else top-level value"))]
+    #[schemars(extend("x-otherwise" = "the scheme's limit, else top-level value"))]
     #[schemars(extend("x-read-by" = ["ingest", "subscribe"]))]
     skew_window: Option<Duration>,
 
     /// Larger requests get 413. Ingest lowers a limit above `ingest.byte_budget` or
     /// `HOOKS_MAX_BODY_SIZE`.
     #[serde(with = "Size::<0>", default)]
-    #[schemars(extend("x-default" = "the preset's or top-level value"))]
+    #[schemars(extend("x-otherwise" = "the preset's or top-level value"))]
     body_size_limit: Option<u64>,
 
     /// Stores events, but holds them back from streams and subscriptions.

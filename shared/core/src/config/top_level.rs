@@ -50,7 +50,7 @@ pub struct TopLevelKeys {
     /// The address at which providers reach ingest, if it has its own, such as a tunnel's. The
     /// addresses of sources begin with it, and some schemes sign it.
     #[serde(with = "HttpUrl", default)]
-    #[schemars(extend("x-default" = "`public_url`"))]
+    #[schemars(extend("x-otherwise" = "`public_url`"))]
     #[schemars(extend("x-reload" = true, "x-read-by" = ["ingest", "inspector"]))]
     ingest_url: Option<String>,
 
@@ -62,7 +62,7 @@ pub struct TopLevelKeys {
 
     /// How long a repeated request counts as a [duplicate](../concepts/duplicates.md), from `1s` to
     /// `72h`.
-    #[schemars(extend("x-default" = "`72h`, or `24h` for an `Idempotency-Key`"))]
+    #[schemars(extend("x-otherwise" = "`72h`, or `24h` for an `Idempotency-Key`"))]
     #[schemars(extend("x-reload" = true, "x-read-by" = ["ingest"]))]
     dedupe_window: Option<DedupeWindow>,
 
@@ -88,13 +88,13 @@ pub struct TopLevelKeys {
     /// The URL of PostgreSQL. A service's own variable, such as `HOOKS_INGEST_DATABASE_URL`,
     /// overrides it.
     #[serde(default)]
-    #[schemars(extend("x-default" = "`HOOKS_DATABASE_URL`", "x-reload" = false))]
+    #[schemars(extend("x-otherwise" = "`HOOKS_DATABASE_URL`", "x-reload" = false))]
     database_url: Written<String>,
 
     /// A direct connection for `LISTEN` and session locks, if `database_url` leads to a transaction
     /// pooler. With `off`, the services poll instead of listening.
     #[serde(default)]
-    #[schemars(extend("x-default" = "`database_url`", "x-level" = "advanced", "x-reload" = false))]
+    #[schemars(extend("x-otherwise" = "`database_url`", "x-level" = "advanced", "x-reload" = false))]
     listen_database_url: ListenSetting,
 
     /// A streaming standby that serves stored events. `HOOKS_SUBSCRIBE_READ_DATABASE_URL` and

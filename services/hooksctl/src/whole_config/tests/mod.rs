@@ -89,7 +89,7 @@ fn recovery_needs_its_own_settings_and_only_ingest_reads_the_token() {
     assert!(recover(Service::Inspector).is_none() && recover(Service::PushWorker).is_none());
 
     for (recover, error) in [
-        ("with: gitlab", "recover.with: must be github or stripe"),
+        ("with: gitlab", "recover.with: is not one of github, stripe"),
         (
             "with: github, hook: 7, token: t",
             "set one of `repository`, `organization` and `app`",
@@ -126,6 +126,14 @@ fn recovery_needs_its_own_settings_and_only_ingest_reads_the_token() {
         (
             "with: stripe, key: k, api_url: 'http://stripe.example'",
             "recover.api_url: must begin with https://",
+        ),
+        (
+            "with: stripe, key: k, token: t",
+            "recover.token: does not apply",
+        ),
+        (
+            "with: github, app: 7, hook: 7, key: k",
+            "recover.hook: does not apply",
         ),
         ("with: stripe, key: k, tokn: x", "recover.tokn: unknown key"),
     ] {
@@ -562,48 +570,51 @@ fn secret_file_loses_byte_order_mark_and_one_line_break() {
 }
 
 #[test]
-fn keys_of_1_x_are_errors_that_give_the_new_name() {
+fn unknown_key_gets_the_nearest_valid_one() {
     let text = "
-database_url: postgres://h/d
-ingest: {lanes: 2}
-subscribe: {catch_up_reads: 2, lanes: 2}
+retension: 7d
+ingest: {writer: 2}
 sources:
-  a: {verifier: github, secret: s, resign: false, allowed_origins: []}
+  a: {verifier: github, secret: s, pasued: true}
 ";
     // Subscriptions are checked only once the sources are valid.
-    let subscriptions = "
-database_url: postgres://h/d
-sources:
-  a: {verifier: github, secret: s}
-push:
-  subscriptions:
-    shop: {source: a, url: 'http://a', latest_only: 1s, record_response: 1, resign: false}
-    other: {source: a, url: 'http://a', on_failure: park}
-";
+    let subscriptions = file_with("push: {subscriptions: {shop: {source: a, ulr: 'http://a'}}}");
 
     let mut message = errors(text, Service::Hooksctl);
-    let config = read(subscriptions, Service::Hooksctl).expect("valid sources");
-    for error in hooks_push_api::declared::check(&config, &config.push).expect_err("old keys") {
+    let config = read(&subscriptions, Service::Hooksctl).expect("valid sources");
+    for error in hooks_push_api::declared::check(&config, &config.push).expect_err("unknown") {
         message += &error.to_string();
     }
 
-    for (old, new) in [
-        ("ingest.lanes", "writers"),
-        ("subscribe.catch_up_reads", "backfill_reads"),
-        ("a.resign", "renew_signatures"),
-        ("a.allowed_origins", "cloudevents_origins"),
-        ("shop.latest_only", "debounce"),
-        ("shop.record_response", "recorded_response_bytes"),
-        ("shop.resign", "renew_signatures"),
+    for (key, nearest) in [
+        ("hooks.yaml:2: retension", "retention"),
+        ("hooks.yaml:3: ingest.writer", "writers"),
+        ("hooks.yaml:5: sources.a.pasued", "paused"),
+        ("push.subscriptions.shop.ulr", "url"),
     ] {
-        let advice = format!("{old}: is a name of 1.x; rename it to `{new}`");
-        assert!(message.contains(&advice), "{message}");
+        let expected = format!("{key}: unknown key (did you mean `{nearest}`?)");
+        assert!(message.contains(&expected), "{message}");
     }
-    assert!(message.contains("write `continue`"), "{message}");
-    assert!(
-        message.contains("subscribe.lanes: unknown key"),
-        "{message}"
+}
+
+#[test]
+fn only_the_inspector_needs_the_variables_of_its_secrets() {
+    let text = file_with(
+        "inspector:
+  heartbeat_url: ${GONE}
+  oidc:
+    issuer: https://id.example.com
+    client_id: 7
+    client_secret: ${GONE}
+    redirect_url: https://example.com/login/oidc",
     );
+
+    assert!(read(&text, Service::Hooksctl).is_ok());
+    let message = errors(&text, Service::Inspector);
+    for key in ["inspector.heartbeat_url", "inspector.oidc.client_secret"] {
+        let expected = format!("{key}: the environment variable GONE is not set");
+        assert!(message.contains(&expected), "{message}");
+    }
 }
 
 #[test]

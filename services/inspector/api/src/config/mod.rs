@@ -28,7 +28,7 @@ pub struct InspectorSettings {
 
     /// The address at which users reach subscribe. `hooksctl login` saves it.
     #[serde(with = "HttpUrl", default)]
-    #[schemars(extend("x-default" = "top-level `public_url`"))]
+    #[schemars(extend("x-otherwise" = "top-level `public_url`"))]
     pub subscribe_url: Option<String>,
 
     /// How long a browser stays signed in, at least `1m`. A stolen cookie is valid for as long.

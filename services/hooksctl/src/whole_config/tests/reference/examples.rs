@@ -31,7 +31,8 @@ pub struct Examples {
 
 impl Examples {
     pub fn read() -> Self {
-        let mut examples: Self = super::read_data("examples.yaml");
+        let tree = parse_yaml(include_str!("examples.yaml")).expect("YAML");
+        let mut examples: Self = serde_json::from_value(tree).expect("examples");
         for example in examples
             .minimal
             .iter_mut()

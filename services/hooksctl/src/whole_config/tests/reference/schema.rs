@@ -1,116 +1,100 @@
 //! Writes `hooks.schema.json`. It uses draft 7, which editors support best.
 
-use super::description::{Collection, Description, Key, Section};
+use super::derived::{Derived, ROOT, description, is_required, is_section, keys, types};
 use regex::Regex;
+use schemars::Schema;
+use schemars::transform::{RecursiveTransform, RemoveRefSiblings, Transform};
 use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
 
-pub fn document(description: &Description) -> Value {
-    let (root, sections) = description.sections.split_first().expect("a top level");
+pub fn document(derived: &Derived) -> Value {
+    let mut definitions = derived.definitions.clone();
+    for (name, section) in &derived.definitions {
+        // Verifiers are read strictly.
+        if !is_section(section) || derived.of_verifiers.contains(name) {
+            continue;
+        }
 
-    let mut definitions: Map<String, Value> = sections
-        .iter()
-        .map(|section| (section.id.clone(), mapping(section)))
-        .collect();
-    for (name, value_type) in &description.types {
-        definitions.insert(name.clone(), value_type.schema.clone());
+        for (key, schema) in keys(section) {
+            // In a subscription, `null` is a value that only some settings can have.
+            let is_nullable = name != "subscription" && !is_required(section, key);
+            definitions[name]["properties"][key] = lenient_key(schema, is_nullable);
+        }
     }
-    definitions.insert("preset_name".to_owned(), preset_name());
 
-    let head = json!({
+    let mut document = definitions.shift_remove(ROOT).expect("a top level");
+    definitions.sort_keys();
+    document["definitions"] = definitions.into();
+    let mut document = Schema::try_from(document).expect("a schema");
+    RecursiveTransform(for_editors).transform(&mut document);
+    RemoveRefSiblings::default().transform(&mut document);
+
+    let mut head = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
-        "$comment": "`cargo generate` writes this file from \
-            services/hooksctl/src/whole_config/tests/reference/keys.yaml.",
+        "$comment": "`cargo generate` writes this file from the structs that read hooks.yaml.",
         "title": "hooks.yaml",
     });
-    let mut document = with_keywords(head, mapping(root).as_object().expect("a mapping"));
-    document["definitions"] = definitions.into();
-    document
-}
-
-fn with_keywords(mut schema: Value, keywords: &Map<String, Value>) -> Value {
-    schema
-        .as_object_mut()
-        .expect("a mapping")
-        .extend(keywords.clone());
-    schema
-}
-
-fn reference(name: &str) -> Value {
-    json!({"$ref": format!("#/definitions/{name}")})
-}
-
-/// Returns the schema of a preset's name.
-///
-/// Editors suggest the names in the list. The pattern also accepts `-` in place of `_`.
-fn preset_name() -> Value {
-    let names: Vec<&str> = hooks_verify::presets()
-        .map(|preset| preset.name)
-        .chain(["publish"])
-        .collect();
-    let spellings: Vec<String> = names
-        .iter()
-        .filter(|name| name.contains('_'))
-        .map(|name| name.replace('_', "[_-]"))
-        .collect();
-
-    let pattern = format!("^({})$", spellings.join("|"));
-    json!({"anyOf": [{"enum": names}, {"type": "string", "pattern": pattern}]})
-}
-
-fn mapping(section: &Section) -> Value {
-    let properties: Map<String, Value> = section
-        .keys
-        .iter()
-        .map(|(name, key)| (name.clone(), property(section, key)))
-        .collect();
-    let required: Vec<&String> = section
-        .keys
-        .iter()
-        .filter(|(_, key)| key.required)
-        .map(|(name, _)| name)
-        .collect();
-
-    let schema = json!({
-        "type": "object",
-        "required": required,
-        "additionalProperties": false,
-        "properties": properties,
-    });
-    with_keywords(schema, &section.schema)
-}
-
-fn property(section: &Section, key: &Key) -> Value {
-    let mut choices = Vec::new();
-    if !key.values.is_empty() {
-        choices.push(json!({"enum": key.values}));
+    for (keyword, value) in document.as_object().expect("a mapping") {
+        head[keyword] = value.clone();
     }
-    choices.push(match (key.r#type.as_deref().map(reference), key.many) {
-        (None, _) => reference("variable"),
-        (Some(one), None) => one,
-        (Some(each), Some(Collection::ByName)) => {
-            json!({"type": "object", "additionalProperties": each})
+    head
+}
+
+fn lenient_key(key: &Value, is_nullable: bool) -> Value {
+    let keywords = key.as_object().expect("a documented key").clone();
+    let (mut about_key, about_value): (Map<_, _>, Map<_, _>) = keywords
+        .into_iter()
+        .partition(|(name, _)| name == "description" || name == "default");
+
+    let mut choices = lenient_choices(about_value.into());
+    let null = json!({"type": "null"});
+    if is_nullable && !choices.contains(&null) {
+        choices.push(null);
+    }
+    about_key.insert("anyOf".to_owned(), choices.into());
+    about_key.into()
+}
+
+/// A schema, and what the reader converts to it: strings, variables, and one value for a list.
+fn lenient_choices(mut schema: Value) -> Vec<Value> {
+    if let Some(choices) = schema["anyOf"].as_array() {
+        return choices.iter().cloned().flat_map(lenient_choices).collect();
+    }
+
+    let variable = json!({"$ref": "#/definitions/variable"});
+    let text = |pattern| json!({"type": "string", "pattern": pattern});
+    let converted = match types(&schema)[..] {
+        ["boolean"] => vec![text("^(true|false)$"), variable],
+        ["integer"] => vec![text("^[0-9]+$"), variable],
+        ["number"] => vec![variable],
+        ["array"] if schema["items"]["type"] == "integer" => {
+            schema["items"] = json!({"anyOf": lenient_choices(schema["items"].take())});
+            Vec::new()
         }
-        (Some(each), Some(Collection::List)) => json!({"type": "array", "items": each}),
-    });
-    if (section.nullable || key.nullable) && !key.required {
-        choices.push(json!({"type": "null"}));
-    }
-
-    let mut schema = json!({"description": without_links(&key.about), "anyOf": choices});
-    if let Some([min, max]) = key.range {
-        schema["minimum"] = min.into();
-        schema["maximum"] = max.into();
-    }
-    if let Some(default) = &key.default {
-        schema["default"] = default.clone();
-    }
-    with_keywords(schema, &key.schema)
+        ["array"] => vec![schema["items"].clone()],
+        _ if schema["enum"].is_array() => vec![variable],
+        _ => Vec::new(),
+    };
+    [vec![schema], converted].concat()
 }
 
-/// Replaces each link by its text, because relative links lead nowhere in an editor.
-fn without_links(markdown: &str) -> String {
+/// Removes what only the reference needs. Links become their text, because relative links lead
+/// nowhere in an editor.
+fn for_editors(schema: &mut Schema) {
     static LINK: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"\[([^\]]+)\]\([^)]+\)").expect("a pattern"));
-    LINK.replace_all(markdown, "$1").into_owned()
+
+    let text = description(schema.as_value());
+    let Some(keywords) = schema.as_object_mut() else {
+        return;
+    };
+
+    keywords.retain(|name, value| match name.as_str() {
+        "title" | "format" => false,
+        "default" => !value.is_null(),
+        _ => !name.starts_with("x-"),
+    });
+    if let Some(description) = keywords.get_mut("description") {
+        *description = LINK.replace_all(&text, "$1").into();
+    }
 }
