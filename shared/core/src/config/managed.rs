@@ -27,7 +27,7 @@ impl Config {
     /// signing secrets, and its verifier is not compiled.
     ///
     /// # Errors
-    /// All invalid settings, each with its path, such as `retention` or `verifier[0].secret`.
+    /// The invalid settings, each with its path, such as `retention` or `verifier[0].secret`.
     pub fn read_managed(
         &self,
         name: &str,

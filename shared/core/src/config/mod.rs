@@ -2,7 +2,7 @@
 //! programs read. Each service defines its own section, and adds it with [`ReadConfig`].
 //!
 //! A program resolves only the environment references that it needs, so a worker never sees a
-//! provider's secret. All errors are reported together, each with its key and, if possible, its
+//! provider's secret. The errors are reported together, each with its key and, if possible, its
 //! line.
 //!
 //! Each key is a field of a struct that derives `Deserialize` and `JsonSchema`. The comments of
@@ -291,7 +291,7 @@ pub fn parse_yaml(text: &str) -> Result<serde_json::Value, FieldError> {
 /// Reads a configuration from `text`. A relative `secret_file` is resolved against `folder`.
 ///
 /// # Errors
-/// All invalid keys together, each with its line if that is known.
+/// The invalid keys together, each with its line if that is known.
 pub fn parse<T: ReadConfig>(
     file: &str,
     text: &str,

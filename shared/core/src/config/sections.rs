@@ -6,7 +6,7 @@ use hooks_input::settings::Reader;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// The maximum of a section's `max_connections`. A larger number is almost certainly a typing error.
+/// The maximum of `max_connections`. A larger number is almost certainly a typing error.
 pub const MAX_CONNECTIONS: u64 = 10_000;
 
 /// The settings whose values are secrets, at any depth.

@@ -139,7 +139,8 @@ fn several_kinds_of_secrets() -> Value {
         ["secret", "secret_file"],
         ["secrets", "secret_file"],
     ];
-    json!({"anyOf": pairs.map(|[a, b]| json!({"required": [a, b], "properties": {a: set, b: set}}))})
+    let both_set = |[a, b]: [&str; 2]| json!({"required": [a, b], "properties": {a: set, b: set}});
+    json!({"anyOf": pairs.map(both_set)})
 }
 
 /// Reads sources for one program.
@@ -168,8 +169,9 @@ impl SourceReader<'_> {
     fn source(&self, name: &str, keys: SourceKeys) -> Result<Source, FieldError> {
         let verifier = self.verifier(&keys.verifier.value)?;
         let (secrets, verify_token) = if self.with_secrets {
+            let secrets = self.secrets(&keys)?;
             let token = keys.verify_token.read(self.reader, "verify_token")?;
-            (self.secrets(&keys)?, token.map(|token| token.0.into()))
+            (secrets, token.map(|token| token.0.into()))
         } else {
             (Vec::new(), None)
         };

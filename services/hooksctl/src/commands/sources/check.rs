@@ -31,7 +31,7 @@ const LABEL_WIDTH: usize = 15;
 
 /// Check hooks.yaml and show how each source is verified
 ///
-/// Lists all errors. For each valid source, shows what verification covers, how duplicates are
+/// Lists the errors. For each valid source, shows what verification covers, how duplicates are
 /// recognised, the response to the provider, the URL for the provider, and where to enter it.
 ///
 /// Managed sources are included if hooksctl has the database and its keys, as in the folder of
