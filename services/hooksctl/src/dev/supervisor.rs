@@ -10,6 +10,7 @@ use crate::process::signal;
 use anyhow::{Context, Result};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
+use hooks_net::backoff::Backoff;
 use rustix::process::Signal;
 use serde::Deserialize;
 use std::net::SocketAddr;
@@ -26,11 +27,8 @@ use tokio_util::sync::CancellationToken;
 const STOP_TIMEOUT: Duration = Duration::from_secs(35);
 /// How long a push-worker may take beyond `push.drain`. Its last writes can take 15 seconds.
 const DRAIN_MARGIN: Duration = Duration::from_secs(20);
-/// The pause after the first crash. It doubles with each further crash, up to [`MAX_PAUSE`].
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
-const MAX_PAUSE: Duration = Duration::from_secs(30);
-/// Keeps the doubling from overflowing. The pause has reached its maximum by then.
-const MAX_DOUBLINGS: u32 = 7;
+/// The pauses before restarts after crashes.
+const RESTARTS: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 /// A service that crashes after running this long is restarted without an increased pause.
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 
@@ -130,8 +128,7 @@ impl Supervisor {
             } else {
                 failures + 1
             };
-            let doublings = failures.saturating_sub(1).min(MAX_DOUBLINGS);
-            let pause = FIRST_PAUSE.saturating_mul(1 << doublings).min(MAX_PAUSE);
+            let pause = RESTARTS.pause_after(failures.saturating_sub(1));
             self.console.warn(&format!(
                 "{} ended ({}); starting it again in {:.1} s",
                 self.plan.name,

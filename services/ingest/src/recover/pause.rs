@@ -1,6 +1,7 @@
 //! Decides how long to wait after a run that has ended early.
 
 use super::api::{DEFAULT_WAIT, StopReason};
+use hooks_net::backoff::Backoff;
 use std::time::Duration;
 
 /// How long to wait after a provider's API could not be reached for the first time. This is short,
@@ -22,10 +23,8 @@ impl Pause {
     /// The pause after a run that has ended with `stop`, when there were `setbacks` before it.
     /// `every` is the source's usual interval.
     pub fn after(stop: Option<&StopReason>, setbacks: i32, every: Duration) -> Self {
-        let doubled = |first: Duration| {
-            let factor = 2_u32.saturating_pow(setbacks.unsigned_abs());
-            first.saturating_mul(factor)
-        };
+        let doubled =
+            |first, longest| Backoff::new(first, longest).pause_after(setbacks.unsigned_abs());
         let setback = |wait| Self {
             wait: Some(wait),
             setbacks: setbacks.saturating_add(1),
@@ -34,10 +33,10 @@ impl Pause {
         match stop {
             Some(StopReason::RateLimited(asked)) if setbacks == 0 => setback(*asked),
             Some(StopReason::RateLimited(asked)) => {
-                setback(doubled(DEFAULT_WAIT).min(MAX_GROWN_WAIT).max(*asked))
+                setback(doubled(DEFAULT_WAIT, MAX_GROWN_WAIT).max(*asked))
             }
             Some(StopReason::Failed(_) | StopReason::Store(_)) => {
-                setback(doubled(RETRY_DELAY).min(every))
+                setback(doubled(RETRY_DELAY, every))
             }
             Some(StopReason::Interrupted) => Self {
                 wait: Some(Duration::ZERO),

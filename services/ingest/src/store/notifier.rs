@@ -3,7 +3,7 @@
 //! flushed, which would make the writers wait for one another.
 
 use hooks_core::db::notify;
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{ConnectionOptions, DatabaseTarget, ReconnectingConnection, StoreError};
 use hooks_telemetry::tasks::restarting;
 use parking_lot::Mutex;
@@ -64,7 +64,7 @@ impl Notifier {
 
 /// Sends the pending names until the notifier is dropped.
 async fn keep_sending(notifier: Weak<PendingSources>, mut database: ReconnectingConnection) {
-    let mut pause = ReconnectBackoff::default();
+    let mut pause = Backoff::default();
 
     while let Some(shared) = notifier.upgrade() {
         let _ = timeout(IDLE_INTERVAL, shared.wake.notified()).await;

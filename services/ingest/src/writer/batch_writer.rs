@@ -13,7 +13,7 @@ use crate::outage::OutageOutcome;
 use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
 use crate::store::{self, partitions};
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::query;
 use hooks_postgres::{
     Connection, ConnectionOptions, FailureKind, IDLE_LIMIT, ReconnectingConnection, StoreError,
@@ -52,7 +52,7 @@ pub struct BatchWriter {
     settings: WriterSettings,
     database: ReconnectingConnection,
     single_statement: SingleStatementStore,
-    pause: ReconnectBackoff,
+    pause: Backoff,
     last_used_at: Instant,
 }
 
@@ -63,7 +63,7 @@ impl BatchWriter {
             database: ReconnectingConnection::new(settings.target.clone(), CONNECTION_OPTIONS),
             settings,
             single_statement: SingleStatementStore::default(),
-            pause: ReconnectBackoff::default(),
+            pause: Backoff::default(),
             last_used_at: Instant::now(),
         }
     }

@@ -12,7 +12,7 @@ use crate::limits::{Limits, bodies};
 use crate::store::{self, LeaseTerms, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::{ReadyWork, WorkList};
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{Connection, FailureKind, ReconnectingConnection, StoreError};
 use hooks_telemetry::readiness::Readiness;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub struct Claimer {
 /// What the loop remembers from one claim to the next.
 #[derive(Debug, Default)]
 pub struct ClaimerState {
-    backoff: ReconnectBackoff,
+    backoff: Backoff,
     last_success: Option<Instant>,
     /// A commit whose outcome is unknown. Its claims must be released before the next claim.
     interrupted_commit: Option<InterruptedCommit>,

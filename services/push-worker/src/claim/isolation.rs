@@ -17,17 +17,16 @@
 
 use crate::store;
 use hooks_core::event::delivery::SubscriptionId;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{Connection, FailureKind};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 type Error = tokio_postgres::Error;
 
-/// The first wait before a quarantined subscription is retried. It doubles with each failure.
-const FIRST_BACKOFF: Duration = Duration::from_millis(250);
-/// The longest wait after a quick failure. It is short, because a lock on a table that all
-/// subscriptions need quarantines all of them.
-const MAX_BACKOFF: Duration = Duration::from_secs(2);
+/// The waits before a quarantined subscription is retried. The longest is short, because a lock on
+/// a table that all subscriptions need quarantines all of them.
+const RETRIES: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
 /// After a slow failure, such as a statement timeout, the wait lasts at least this many times as
 /// long as the failed batch took.
 const SLOW_FAILURE_FACTOR: u32 = 4;
@@ -180,8 +179,8 @@ impl Isolation {
             log::warn!(subscription:% = id; "quarantined a subscription, trying it again later: {error}");
         }
 
-        let backoff = FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(isolated.failures));
-        let wait = backoff.min(MAX_BACKOFF).max(duration * SLOW_FAILURE_FACTOR);
+        let backoff = RETRIES.pause_after(isolated.failures);
+        let wait = backoff.max(duration * SLOW_FAILURE_FACTOR);
         self.batches.push(IsolatedBatch {
             subscriptions: vec![id.clone()],
             failures,

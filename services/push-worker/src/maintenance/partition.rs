@@ -10,6 +10,7 @@ use super::report::MaintenanceReport;
 use super::statements;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::timing::day::Day;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::query;
 use hooks_postgres::{Connection, FailureKind, FromRow, failure_kind};
 use std::time::Duration;
@@ -17,11 +18,9 @@ use time::{Date, OffsetDateTime};
 
 /// How many times to try for a lock before leaving the work to the next run.
 const MAX_TRIES: u32 = 5;
-/// The pause before the next try for a lock is random. Its upper bound is this time, doubled for
-/// each failure so far.
-const BASE_PAUSE_MS: u64 = 100;
-/// The longest pause before the next try for a lock.
-const MAX_PAUSE_MS: u64 = 1000;
+/// The pauses between these tries, each of a random length up to its bound.
+const LOCK_RETRIES: Backoff =
+    Backoff::new(Duration::from_millis(200), Duration::from_secs(1)).with_jitter(1.0);
 
 /// The table with one day's events. Its name consists of a fixed prefix and a date, so it is safe
 /// to insert into SQL text.
@@ -219,8 +218,6 @@ where
             return Ok(StepOutcome::Locked);
         }
 
-        let max_pause_ms = MAX_PAUSE_MS.min(BASE_PAUSE_MS << failures);
-        let pause = Duration::from_millis(rand::random_range(0..max_pause_ms));
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(LOCK_RETRIES.pause_after(failures - 1)).await;
     }
 }

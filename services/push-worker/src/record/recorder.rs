@@ -18,7 +18,7 @@ use crate::store::{self, AttemptRecord, ClaimedDelivery, Receipt};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::WorkList;
 use hooks_core::event::delivery::{FailureReason, SubscriptionId};
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{Connection, FailureKind, ReconnectingConnection, StoreError, failure_kind};
 use hooks_push_api::Outcome;
 use hooks_telemetry::readiness::Readiness;
@@ -77,7 +77,7 @@ pub struct Recorder {
     health: mpsc::Sender<HealthUpdate>,
     metrics: Metrics,
     readiness: Readiness,
-    backoff: ReconnectBackoff,
+    backoff: Backoff,
     counter: AttemptCounter,
 }
 
@@ -97,7 +97,7 @@ impl Recorder {
             health,
             metrics,
             readiness,
-            backoff: ReconnectBackoff::default(),
+            backoff: Backoff::default(),
             counter: AttemptCounter::default(),
         }
     }

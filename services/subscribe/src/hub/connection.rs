@@ -2,7 +2,7 @@
 //! that it stays outside the pool, because the pool checks a connection before each use and may be
 //! busy with backfill reads.
 
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect, describe};
 use parking_lot::Mutex;
 use std::future::Future;
@@ -31,7 +31,7 @@ impl PinnedConnection {
     }
 
     /// Opens the connection and retries until that succeeds. Only the head watcher may call this.
-    pub async fn open(&self, pause: &mut ReconnectBackoff) -> Arc<Connection> {
+    pub async fn open(&self, pause: &mut Backoff) -> Arc<Connection> {
         loop {
             match connect(&self.target, &ConnectionOptions::service("hooks-subscribe")).await {
                 Ok(connection) => {

@@ -5,7 +5,7 @@
 use super::Hub;
 use crate::store::{self, SourceHead};
 use hooks_core::db::ChangeHint;
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{Connection, ListenState};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ enum WakeUp {
 
 impl HeadWatcher {
     pub async fn run(mut self) {
-        let mut pause = ReconnectBackoff::default();
+        let mut pause = Backoff::default();
         loop {
             let connection = self.hub.pinned.open(&mut pause).await;
             let opened_at = Instant::now();

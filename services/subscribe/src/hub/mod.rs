@@ -32,7 +32,7 @@ use erasures::ErasureCheck;
 use heads::HeadWatcher;
 use hooks_core::sources::LiveSources;
 use hooks_core::timing::day::Day;
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{DatabaseTarget, ListenState, StoreError, listen};
 use hooks_server::body_memory;
 use hooks_server::quota::Quota;
@@ -350,7 +350,7 @@ async fn load_and_check(
 ) {
     let sequence = event.sequence;
     let day = Day::containing(event.received_at);
-    let mut pause = ReconnectBackoff::default();
+    let mut pause = Backoff::default();
 
     let (body, permit) = loop {
         let permit = body_memory::large_body_permit().await;
@@ -392,7 +392,7 @@ async fn read_page_with_retries(
     metrics: SubscribeMetrics,
     request: PageRequest,
 ) -> PreparedPage {
-    let mut pause = ReconnectBackoff::default();
+    let mut pause = Backoff::default();
     loop {
         let result = {
             let waiting = GaugeGuard::in_gauge(&metrics.backfill_waiting);

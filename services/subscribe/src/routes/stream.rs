@@ -17,7 +17,7 @@ use actix_web::{Either, HttpResponse};
 use bytes::Bytes;
 use futures_util::stream::{self, Stream, StreamExt as _};
 use hooks_core::FieldError;
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_server::admission::{self, EVENT_STREAM, RequestKind};
 use hooks_subscribe_api::{MultiStreamQuery, SourceList, StreamQuery};
 use hooks_telemetry::gauge::GaugeGuard;
@@ -185,7 +185,7 @@ async fn open_later(
     request: &StreamRequest,
 ) -> Result<HttpResponse, RequestError> {
     let service = &context.service;
-    let mut pause = ReconnectBackoff::default();
+    let mut pause = Backoff::default();
     loop {
         service.hub.wait_until_reachable().await;
         pause.wait().await;

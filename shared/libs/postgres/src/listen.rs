@@ -2,7 +2,7 @@
 //! the tables, and the process must also poll.
 
 use super::{ConnectionOptions, DatabaseTarget, StoreError, connect_and_listen};
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_telemetry::tasks::restarting;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -73,7 +73,7 @@ async fn keep_listening<H: Hint>(
     sender: &mpsc::Sender<H>,
     state: &ListenState,
 ) {
-    let mut backoff = ReconnectBackoff::default();
+    let mut backoff = Backoff::default();
 
     while !sender.is_closed() {
         let forwarding = forward_hints(target, application_name, sender, state, &mut backoff);
@@ -98,7 +98,7 @@ async fn forward_hints<H: Hint>(
     application_name: &'static str,
     sender: &mpsc::Sender<H>,
     state: &ListenState,
-    backoff: &mut ReconnectBackoff,
+    backoff: &mut Backoff,
 ) -> Result<(), StoreError> {
     let options = ConnectionOptions::service(application_name);
     // `incoming` is unbounded, but the loop below moves its hints into the bounded channel.

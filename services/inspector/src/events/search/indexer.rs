@@ -10,7 +10,7 @@ use crate::sources;
 use crate::state::AppState;
 use hooks_core::event::decode_headers;
 use hooks_filter::EventParts;
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{
     Connection, ConnectionOptions, DatabaseTarget, StoreError, connect, transaction,
 };
@@ -32,7 +32,7 @@ const REST_FACTOR: u32 = 4;
 
 /// Runs until shutdown.
 pub(crate) async fn run(state: AppState, target: DatabaseTarget, shutdown: CancellationToken) {
-    let mut pause = ReconnectBackoff::default();
+    let mut pause = Backoff::default();
     loop {
         let result = tokio::select! {
             result = keep_indexing(&state, &target) => result,

@@ -2,26 +2,24 @@
 
 use crate::sources::store::managed as store;
 use crate::state::AppState;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::StoreError;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// How long to wait for the services. They poll every second, so a service that takes longer has a
 /// problem.
 const MAX_WAIT: Duration = Duration::from_secs(5);
-/// The first pause between two checks. With NOTIFY, services need a few milliseconds.
-const FIRST_PAUSE: Duration = Duration::from_millis(5);
-/// The pause doubles up to this value.
-const MAX_PAUSE: Duration = Duration::from_millis(100);
+/// The pauses between two checks. With NOTIFY, services need a few milliseconds.
+const CHECKS: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(100));
 
 /// Whether all running services reported `revision` or a later one in time.
 pub(super) async fn wait(state: &AppState, revision: i64) -> bool {
     let waiting = async {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = CHECKS;
         // The change is committed, so an error only means that the answer is not known yet.
         while !is_applied(state, revision).await.unwrap_or(false) {
-            sleep(pause).await;
-            pause = MAX_PAUSE.min(pause * 2);
+            backoff.wait().await;
         }
     };
 

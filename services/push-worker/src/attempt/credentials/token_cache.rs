@@ -4,6 +4,7 @@
 //! requests a new one. The *pause* is the minimum time between two discards.
 
 use super::token::{Token, TokenError};
+use hooks_net::backoff::Backoff;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,7 +105,7 @@ impl TokenCache {
         *state = CacheState {
             cached: None,
             discarded_at: Some(now),
-            pause: (state.pause * 2).clamp(MIN_PAUSE, MAX_PAUSE),
+            pause: Backoff::new(MIN_PAUSE, MAX_PAUSE).doubled(state.pause),
         };
     }
 

@@ -29,7 +29,7 @@ use crate::store::{self, EventPage, FilteredSubscription, MovedCursor, PageLimit
 use crate::work::list::WorkList;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::Filter;
-use hooks_net::backoff::ReconnectBackoff;
+use hooks_net::backoff::Backoff;
 use hooks_postgres::{Connection, ListenState, Pool, StoreError};
 use hooks_push_api::{KeyRule, OrderingKey};
 use hooks_telemetry::tasks::EssentialTasks;
@@ -99,7 +99,7 @@ pub struct FilterTask {
     protocol: i32,
     work_list: Arc<WorkList>,
     metrics: Metrics,
-    backoff: ReconnectBackoff,
+    backoff: Backoff,
     isolation: Isolation,
     /// Whether any subscription has a filter or an ordering key. If not, the task ignores
     /// notifications.
@@ -135,7 +135,7 @@ impl FilterTask {
             protocol,
             work_list,
             metrics,
-            backoff: ReconnectBackoff::default(),
+            backoff: Backoff::default(),
             isolation: Isolation::default(),
             any_filter_exists: false,
             filters: HashMap::new(),

@@ -11,6 +11,7 @@
 //! another, so its response time grows with the window until requests time out.
 
 use crate::work::window::{Baseline, START_SIZE, Window};
+use hooks_net::backoff::Backoff;
 use hooks_push_api::WindowReason;
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
@@ -52,10 +53,8 @@ const QUEUE_TIMEOUTS: usize = 3;
 /// slower, but not too soon, because measuring it again costs a few timeouts.
 const QUICKEST_LIFETIME: Duration = Duration::from_secs(3600);
 
-/// The first pause at a window of 1. Each further one is twice as long.
-const MIN_BACKOFF: Duration = Duration::from_secs(1);
-/// The longest pause at a window of 1.
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+/// The pauses at a window of 1.
+const PAUSES: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// The longest pause that `Retry-After` can request for a whole subscription.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
 
@@ -341,7 +340,7 @@ impl WindowController {
 
         // A 5xx starts no pause, because it may concern only that event.
         if size == 1 && reason != WindowReason::ServerErrors {
-            self.window.backoff = (self.window.backoff * 2).clamp(MIN_BACKOFF, MAX_BACKOFF);
+            self.window.backoff = PAUSES.doubled(self.window.backoff);
             self.pause(self.window.backoff, now);
             self.discard_rounds();
         }
