@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod destination;
 mod draft;
 mod forwarded;
 pub mod handler_error;
@@ -10,6 +11,7 @@ pub mod script;
 mod signing;
 mod sub_path;
 
+pub use destination::explain_destination;
 pub use draft::{Draft, FinishError, Script, USER_AGENT};
 pub use forwarded::forwarded_headers;
 pub use plan::{OutgoingEvent, RequestPlan, SendReason};

@@ -18,7 +18,7 @@ use hooks_core::Clock;
 use hooks_core::event::Event;
 use hooks_http1::destination::{BlockReason, ResolveError};
 use hooks_net::{redirect, retry_after};
-use hooks_outgoing::{Draft, SendReason};
+use hooks_outgoing::{Draft, SendReason, explain_destination};
 use hooks_push_api::{ErrorKind, Outcome};
 use hooks_verify::ResponseReader;
 use hooks_verify::mask::{Secrets, masked};
@@ -81,7 +81,7 @@ pub async fn resolve(
 }
 
 fn resolve_failure(error: ResolveError) -> AttemptResult {
-    let text = error.to_string();
+    let text = explain_destination(&error);
     match error {
         ResolveError::Blocked(BlockReason::Unreadable(_)) => AttemptResult::unsendable(text),
         ResolveError::Blocked(_) => AttemptResult::unsent(Outcome::NotAllowed, text),

@@ -79,10 +79,7 @@ pub enum BlockReason {
     )]
     Scheme(String),
     /// The URL has credentials, which would appear in logs and pages.
-    #[error(
-        "the URL contains a user name or password; remove it and set basic_auth (--basic-auth \
-         USER:PASSWORD)"
-    )]
+    #[error("the URL contains a user name or password")]
     UserInfo,
     /// The host is missing or empty.
     #[error("the URL has no host")]
@@ -97,10 +94,7 @@ pub enum BlockReason {
         host: &'static str,
     },
     /// An address that is neither public nor allowed by the policy.
-    #[error(
-        "{address} is {kind}; to allow it, add it to push.allow_destinations (in the all-in-one \
-         image, to HOOKS_ALLOW_DESTINATIONS)"
-    )]
+    #[error("{address} is {kind}")]
     Address {
         /// The address as given or resolved.
         address: IpAddr,

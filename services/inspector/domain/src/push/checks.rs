@@ -7,6 +7,7 @@ use hooks_core::FieldError;
 use hooks_core::secrets::sealed::Keyring;
 use hooks_http1::PemSettings;
 use hooks_http1::destination::{BlockReason, Policy, ResolveError, Resolver};
+use hooks_outgoing::explain_destination;
 use hooks_outgoing::script::Runner;
 use hooks_push_api::config::TimeLimits;
 use hooks_push_api::encrypted::{SecretText, Tls};
@@ -116,7 +117,7 @@ async fn check_destination(context: &SettingsContext, url: &str) -> Result<(), F
         return Err(format!("must not be longer than {MAX_URL_BYTES} bytes").into());
     }
 
-    let blocked = |blocked: BlockReason| FieldError::from(blocked.to_string());
+    let blocked = |blocked: BlockReason| FieldError::from(explain_destination(&blocked.into()));
     let url = context.policy.check_url(url).map_err(blocked)?;
     match context.policy.resolve(&url, &context.resolver).await {
         Err(ResolveError::Blocked(error)) => Err(blocked(error)),

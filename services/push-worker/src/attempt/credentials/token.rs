@@ -36,7 +36,7 @@ impl Token {
 /// response's status, its `error` code and a redirect's origin. [`Self::detail`] has the rest.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    #[error("{0}")]
+    #[error("{}", hooks_outgoing::explain_destination(.0))]
     Destination(#[from] ResolveError),
     #[error("{0}")]
     Send(#[from] SendError),
