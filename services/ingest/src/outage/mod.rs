@@ -9,6 +9,7 @@ mod summary;
 pub use summary::OutageOutcome;
 
 use crate::metrics::{Metrics, OutcomeLabel};
+use crate::store::append_failure;
 use hooks_core::Clock;
 use hooks_ingest_api::store_problems::StoreProblem;
 use hooks_postgres::{DatabaseTarget, FailureKind, StoreError};
@@ -351,7 +352,7 @@ fn classify(error: &StoreError) -> StoreProblem {
         }
         _ if error.is_caused_by_pooler() => StoreProblem::Pooler,
         StoreError::Unusable(_) => StoreProblem::Rejected,
-        _ => classify_failure(error.failure()),
+        _ => classify_failure(append_failure(error)),
     }
 }
 

@@ -7,7 +7,8 @@ pub mod recovery;
 pub(crate) mod tokens;
 
 use hooks_core::timing::day::Day;
-use hooks_postgres::Sql;
+use hooks_postgres::{FailureKind, Sql, StoreError};
+use tokio_postgres::error::{DbError, SqlState};
 
 hooks_postgres::statements! {
     pub LOCK_HEADS = include_str!("lock_heads.sql");
@@ -193,4 +194,18 @@ fn search_partition(day: &Day) -> String {
          from hooks_relay.{partition}
          where substr(dedupe_key, 1, 7) = substr(input.dedupe_key, 1, 7)"
     )
+}
+
+/// The kind of an error from appending events.
+///
+/// If two transactions insert the same source and day into `event_days` at once, no event is at
+/// fault, and a retry sees the other transaction's row.
+pub(crate) fn append_failure(error: &StoreError) -> FailureKind {
+    if let StoreError::Query(error) = error
+        && error.code() == Some(&SqlState::UNIQUE_VIOLATION)
+        && error.as_db_error().and_then(DbError::constraint) == Some("event_days_pkey")
+    {
+        return FailureKind::Contended;
+    }
+    error.failure()
 }

@@ -12,7 +12,7 @@ use super::{StoreJob, StoreOutcome, WriterSettings, quarantine};
 use crate::outage::OutageOutcome;
 use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
-use crate::store::{self, partitions};
+use crate::store::{self, append_failure, partitions};
 use hooks_net::backoff::Backoff;
 use hooks_postgres::query;
 use hooks_postgres::{
@@ -207,7 +207,8 @@ impl BatchWriter {
 
             // Return the jobs to the queue, which retries each source in a separate batch. Only a
             // bad value in a batch of a single source is handled here.
-            if error.failure() != FailureKind::BadValue || has_several_sources(&jobs[..batch_size])
+            if append_failure(&error) != FailureKind::BadValue
+                || has_several_sources(&jobs[..batch_size])
             {
                 count_failure(&mut jobs[..batch_size], &error);
                 return Err(error);
@@ -323,7 +324,7 @@ impl BatchWriter {
     async fn handle_failure(&mut self, error: StoreError) {
         self.settings.outages.record_failure(&error);
 
-        match error.failure() {
+        match append_failure(&error) {
             // Neither needs a pause: the writer has already waited for the lock, and the queue
             // splits a batch with a bad value by source.
             FailureKind::Contended | FailureKind::BadValue => return,
@@ -393,7 +394,7 @@ fn count_failure(jobs: &mut [StoreJob], error: &StoreError) {
     let is_from_statement = matches!(error, StoreError::Query(_));
     if !is_from_statement
         || matches!(
-            error.failure(),
+            append_failure(error),
             FailureKind::Contended | FailureKind::ReadOnly
         )
     {

@@ -257,11 +257,6 @@ pub fn failure_kind(error: &Error) -> FailureKind {
         // Without a constraint, this means that the row has no partition. The schema is wrong, not
         // the row.
         &SqlState::CHECK_VIOLATION if violated_constraint(error).is_none() => FailureKind::Other,
-        // Two transactions inserted the same source and day into `event_days` at once. A retry sees
-        // the other transaction's row.
-        &SqlState::UNIQUE_VIOLATION if violated_constraint(error) == Some("event_days_pkey") => {
-            FailureKind::Contended
-        }
         code => match &code.code()[..2] {
             class::CONNECTION_EXCEPTION | class::OPERATOR_INTERVENTION => FailureKind::Lost,
             class::CARDINALITY_VIOLATION
