@@ -407,7 +407,7 @@ impl<'a> Value<'a> {
     }
 
     /// Whether nobody can tell what this member of an event is, because the body is broken. That
-    /// includes a missing type, which ingest may have failed to read from the same body.
+    /// includes a missing type, because it may have been read from the same body.
     pub fn is_unknown(self, name: &str) -> bool {
         let Value::Event(EventView { root, .. }) = self else {
             return false;

@@ -159,7 +159,7 @@ impl Filter {
     }
 }
 
-/// What a subscription's filter makes of an event.
+/// What a filter makes of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
     /// The event meets all conditions, whatever a broken body may hide.
@@ -171,7 +171,7 @@ pub enum Decision {
 }
 
 impl Decision {
-    /// Whether the event gets a delivery.
+    /// Whether the event is known to meet all conditions.
     pub fn is_match(self) -> bool {
         self == Self::Match
     }
@@ -288,7 +288,7 @@ impl FromStr for Filter {
     }
 }
 
-/// Reads a subscription's setting: an object, or a string with JSON or the short form.
+/// Reads a setting: an object, or a string with JSON or the short form.
 impl TryFrom<&serde_json::Value> for Filter {
     type Error = FilterErrors;
 

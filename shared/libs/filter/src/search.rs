@@ -23,7 +23,7 @@ pub struct EventSearch {
 /// An event as a search sees it.
 #[derive(derive_more::Debug, Clone, Copy)]
 pub struct SearchableEvent<'a> {
-    /// The id that hooks gave the event, and the provider's id for it.
+    /// The event's ids, such as its own and the provider's.
     pub ids: &'a [&'a str],
     /// The event's content. The caller must have masked the credentials in headers and query.
     #[debug(skip)]

@@ -1,4 +1,4 @@
-//! Stores and checks the filter in a subscription's settings. Settings are a `serde_json::Value`,
+//! Stores and checks a filter as part of some settings. Settings are a `serde_json::Value`,
 //! which rounds long numbers and drops duplicate names. A filter that would lose something that way
 //! is kept as a string instead of an object.
 

@@ -1,5 +1,5 @@
-//! Decides to which URLs and addresses events may be pushed, to prevent server-side request forgery
-//! (SSRF). The relay resolves the host name, checks every address, and connects to a checked
+//! Decides to which URLs and addresses requests may go, to prevent server-side request forgery
+//! (SSRF). The client resolves the host name, checks every address, and connects to a checked
 //! address. A name that resolves differently the next time (DNS rebinding) therefore cannot bypass
 //! the check.
 
@@ -84,7 +84,7 @@ pub enum BlockReason {
     /// The host is missing or empty.
     #[error("the URL has no host")]
     NoHost,
-    /// A loopback address, while the relay runs in a container.
+    /// A loopback address, while the program runs in a container.
     #[error(
         "in a container, localhost is the container itself; to reach your machine, use the host \
          {host}"
@@ -177,7 +177,7 @@ impl Policy {
         Self { proxied, ..self }
     }
 
-    /// Sets whether the relay runs in a container.
+    /// Sets whether the program runs in a container.
     ///
     /// In a container, loopback is blocked unless it is listed as a range. `host` is the name under
     /// which the container reaches its machine, and None outside a container.
@@ -188,7 +188,7 @@ impl Policy {
         }
     }
 
-    /// Parses `push.allow_destinations`: `loopback`, `private`, or address ranges. Commas or spaces
+    /// Parses a list of what to allow: `loopback`, `private`, or address ranges. Commas or spaces
     /// separate them, so that the list can come from an environment variable. It may be empty.
     ///
     /// # Errors

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 /// How long to keep an idle connection. Servers close theirs after 5 s or more by default. A
 /// shorter time avoids sending requests on connections that the server is closing.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
-/// The maximum number of idle connections to one receiver. It equals the highest `max_in_flight`
-/// that a subscription can have.
+/// The maximum number of idle connections to one receiver. A caller that sends more requests at
+/// once opens some connections again.
 const MAX_PER_RECEIVER: usize = 1_000;
 
 /// What requests must have in common to share a connection.

@@ -1,4 +1,4 @@
-//! Decides which receivers are reached through `push.proxy`.
+//! Decides which receivers are reached through the proxy.
 
 use hooks_net::remote::is_localhost;
 use ipnet::IpNet;

@@ -15,7 +15,7 @@ use std::fmt;
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldError {
-    /// A dotted path, such as `push.retry`. Empty if only the caller knows where the value came
+    /// A dotted path, such as `server.port`. Empty if only the caller knows where the value came
     /// from.
     pub field: String,
     /// What was expected, and what to do.

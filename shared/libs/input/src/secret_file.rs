@@ -33,8 +33,8 @@ pub fn read_from(stream: impl Read) -> io::Result<SecretString> {
     let text = std::str::from_utf8(&bytes).map_err(|_| {
         invalid(crate::key_format::other_format(&bytes).unwrap_or("is not valid UTF-8 text"))
     })?;
-    // This rejects `/proc/self/environ`, through which an untrusted hooks.yaml could read
-    // HOOKS_TOKEN. No real secret contains NUL.
+    // This rejects `/proc/self/environ`, through which an untrusted file of settings could read
+    // every environment variable. No real secret contains NUL.
     if text.contains('\0') {
         return Err(invalid("contains a NUL byte, so it is not a text"));
     }

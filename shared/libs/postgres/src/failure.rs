@@ -14,7 +14,7 @@ use tokio_postgres::error::{DbError, SqlState};
 /// length.
 const MAX_MESSAGE_CHARS: usize = 1000;
 
-/// The message for errors about prepared statements. The relay never loses a statement or uses a
+/// The message for errors about prepared statements. This crate never loses a statement or uses a
 /// name twice, so the cause must be a pooler.
 const POOLER_ADVICE: &str = "a connection pooler has mixed up prepared statements. In transaction \
     mode, PgBouncer needs version 1.21 or later, and max_prepared_statements above 0";
@@ -162,8 +162,8 @@ impl StoreError {
     /// Whether the database rejected a value that a client could have sent, such as a text that
     /// contains NUL or is too long for an index.
     ///
-    /// Other errors of the kind [`FailureKind::BadValue`], such as a duplicate key, are the relay's
-    /// fault and not the client's.
+    /// Other errors of the kind [`FailureKind::BadValue`], such as a duplicate key, are the
+    /// program's fault and not the client's.
     pub fn is_invalid_input(&self) -> bool {
         let StoreError::Query(error) = self else {
             return false;
@@ -200,7 +200,7 @@ impl StoreError {
         }
     }
 
-    /// Whether the error can end by itself, as in a failover, without a change to the relay's
+    /// Whether the error can end by itself, as in a failover, without a change to the program's
     /// settings, privileges or schema.
     pub fn is_outage(&self) -> bool {
         match self {

@@ -47,7 +47,7 @@ pub async fn pipeline<T>(
 ///
 /// Both limits grow, because the server counts receiving parameters as idle time, and sending
 /// results as statement time. The limits are set even if `extra` is zero, because a transaction
-/// pooler loses the session's limits. A frozen process would then keep its sources locked.
+/// pooler loses the session's limits. A frozen process would then keep its locks.
 fn begin(extra: Duration) -> String {
     let defaults = ConnectionOptions::service("");
     format!(

@@ -10,7 +10,7 @@ use tokio_postgres::Error;
 /// session's other statements (ADR 4) nor a pooler's next client.
 ///
 /// With `enable_sort = off`, `order by` uses an index even if the plan was made for an empty table.
-/// Sequential scans stay allowed, because some polls read all subscriptions.
+/// Sequential scans stay allowed, because some polls read a whole table.
 const BEGIN: &str = "start transaction; \
     set local plan_cache_mode = force_generic_plan; set local enable_sort = off";
 /// A synonym of `commit`, so that statistics and tests can tell polls from other transactions.

@@ -43,7 +43,7 @@ pub fn config(
 }
 
 /// Reads the trusted certificates again for every new connection, as libpq does. Changing the CA
-/// then needs no restart, which would lose the webhooks that ingest holds in memory.
+/// then needs no restart, which would lose what the program holds in memory.
 #[derive(Debug)]
 struct ReloadingVerifier {
     /// The CA file, or None for the system's trust store.

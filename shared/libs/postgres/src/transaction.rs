@@ -6,9 +6,9 @@ use tokio_postgres::Error;
 
 /// The statement that begins a transaction.
 ///
-/// Transactions that store events or claim deliveries take a lock, and must then see what the
-/// lock's previous holder has committed. At a higher isolation level they would not. The level is
-/// set explicitly, because a transaction pooler loses the session's default.
+/// A transaction that takes a lock must then see what the lock's previous holder has committed. At
+/// a higher isolation level it would not. The level is set explicitly, because a transaction pooler
+/// loses the session's default.
 pub const BEGIN: &str = "begin isolation level read committed";
 
 /// An open transaction. If it is dropped before its end, its connection is not reused, and the

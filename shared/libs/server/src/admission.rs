@@ -1,4 +1,4 @@
-//! Limits the open requests of authenticated clients in subscribe and the inspector.
+//! Limits the open requests of authenticated clients.
 //!
 //! The server never closes such a request to make room for others, and the request can last for
 //! hours. Without a limit, these requests could take all connections of the port, and new clients

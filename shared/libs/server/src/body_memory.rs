@@ -17,7 +17,7 @@ const DOWNLOAD_WAIT: Duration = Duration::from_secs(5);
 /// the buffers of its socket.
 const UNCOUNTED_DOWNLOAD_BYTES: usize = 256 << 10;
 
-/// The memory for the bodies of deliveries. Cheap to clone.
+/// The memory for the bodies that a program loads. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct BodyMemory {
     /// One permit for each KiB.

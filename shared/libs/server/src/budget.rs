@@ -4,8 +4,8 @@
 //! other body needs it. When memory runs short, the oldest unverified body is *displaced*, which
 //! aborts the future that reads it. A *protected* body, such as a verified one, is never displaced.
 //!
-//! Ingest has one budget for bodies. Every port also has a budget for its connections, and there
-//! "body" means a connection.
+//! A program can have one budget for all bodies. Every port also has a budget for its connections,
+//! and there "body" means a connection.
 
 use futures_util::future::{AbortHandle, AbortRegistration};
 use parking_lot::{Mutex, MutexGuard};

@@ -26,7 +26,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A limit that clients share. Cheap to clone.
 ///
-/// A client is identified by a user's id, or by a token's `client_id` in the view `token_rights`.
+/// The caller identifies a client by a UUID, such as that of its user or its token.
 #[derive(Debug, Clone)]
 pub struct Quota(Arc<QuotaState>);
 

@@ -1,8 +1,8 @@
 //! Keeps browsers from running a response.
 //!
-//! Behind a proxy, all services share the origin of the inspector's pages. Some providers'
-//! handshakes make ingest echo a part of the URL. An attacker could put a script there, which would
-//! act as the user who opens the link.
+//! Behind a proxy, a port may share its origin with pages on which users are signed in. If a
+//! response echoes a part of the URL, as the handshakes of some webhooks require, an attacker could
+//! put a script there, which would act as the user who opens the link.
 
 use actix_web::http::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, SET_COOKIE,

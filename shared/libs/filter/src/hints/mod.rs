@@ -1,5 +1,5 @@
 //! Explains why a search or a filter may have found nothing, by comparing it with *samples*: recent
-//! events of the searched sources. The console, the APIs and `hooksctl` all show these hints.
+//! events of the searched sources.
 
 mod built_in;
 mod json_string;
