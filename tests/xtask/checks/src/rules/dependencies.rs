@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::process::Command;
 
 use crate::Findings;
 use crate::repository::{crates_in, metadata, relative, root, sources};
@@ -9,10 +10,15 @@ use crate::repository::{crates_in, metadata, relative, root, sources};
 /// The folders of the three services that share only the schema and `shared/`.
 const SERVICES: [&str; 3] = ["ingest", "subscribe", "push-worker"];
 /// The modules of the core that fewer than two of them use. ADR 9 has the reasons.
-const CORE_EXCEPTIONS: [&str; 4] = ["api::body", "api::name", "api::page", "db::standby"];
+const CORE_EXCEPTIONS: [&str; 3] = ["api::name", "api::page", "db::standby"];
 
 pub fn check() -> Findings {
-    [forbidden_dependencies(), misplaced_core_modules()].concat()
+    [
+        forbidden_dependencies(),
+        heavy_api_crates(),
+        misplaced_core_modules(),
+    ]
+    .concat()
 }
 
 /// Whether the package in the folder `from` may depend on the one in `to`.
@@ -28,8 +34,9 @@ fn is_allowed(from: &str, to: &str, is_for_tests: bool) -> bool {
         (["tests", ..], _) => true,
         (_, ["tests", "kit"]) => is_for_tests,
 
-        (["shared", "core"], ["shared", "filter" | "verify"]) => true,
-        (["services", ..], ["shared", "core" | "filter" | "verify"]) => true,
+        // A library depends only on other libraries, even in its tests.
+        (["shared" | "services", ..], ["shared", "libs", _]) => true,
+        (["services", ..], ["shared", "core"]) => true,
 
         (["services", "inspector" | "hooksctl", ..], ["services", ..]) => true,
         (["services", user, ..], ["services", owner, ..]) => user == owner || is_for_tests,
@@ -58,6 +65,66 @@ fn forbidden_dependencies() -> Findings {
 
     assert!(checked > SERVICES.len(), "cargo metadata lists no paths");
     findings
+}
+
+/// The `api` crates are plain types, so they have no SQL, no database driver and no web server.
+fn heavy_api_crates() -> Findings {
+    let mut crates = crates_in(&root().join("services"));
+    crates.retain(|folder| folder.ends_with("api"));
+    assert!(!crates.is_empty(), "there are no api crates");
+
+    let mut findings = Findings::new();
+    for folder in crates {
+        let name = relative(&folder);
+        for dependency in linked_packages(&folder) {
+            if is_driver_or_server(&dependency) {
+                findings.push(format!(
+                    "{name} must not depend on {dependency}, even indirectly"
+                ));
+            }
+        }
+        if has_sql_file(&folder) || sources(&folder.join("src")).contains("statements! {") {
+            findings.push(format!("{name} must not contain SQL"));
+        }
+    }
+    findings
+}
+
+/// Whether a package is part of a database driver or a web server. `postgres-types` is not, because
+/// it only converts values.
+fn is_driver_or_server(package: &str) -> bool {
+    ["actix", "bb8", "tokio-postgres"]
+        .iter()
+        .any(|prefix| package.starts_with(prefix))
+}
+
+/// The packages that the crate in `folder` links when it is built alone. `cargo metadata` can't
+/// tell, because it merges the features that all members of the workspace select.
+fn linked_packages(folder: &Path) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "tree", "--edges", "normal", "--prefix", "none", "--color", "never",
+        ])
+        .current_dir(folder)
+        .output()
+        .expect("run cargo tree");
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .filter_map(|line| Some(line.split_once(' ')?.0.to_owned()))
+        .collect()
+}
+
+fn has_sql_file(folder: &Path) -> bool {
+    std::fs::read_dir(folder).expect("a folder").any(|entry| {
+        let path = entry.expect("an entry").path();
+        path.extension().is_some_and(|kind| kind == "sql") || path.is_dir() && has_sql_file(&path)
+    })
 }
 
 fn leading_identifier(text: &str) -> String {
@@ -118,7 +185,7 @@ fn misplaced_core_modules() -> Findings {
     let services = SERVICES.map(service_code);
 
     let mut misplaced = Vec::new();
-    for folder in declared_modules(&library) {
+    for folder in declared_modules(&library).filter(|module| src.join(module).is_dir()) {
         let parent = std::fs::read_to_string(src.join(folder).join("mod.rs")).expect(folder);
         let siblings = sources(&src.join(folder));
         let without_exports: String = parent
@@ -166,7 +233,8 @@ mod tests {
         let never = [
             ("shared/core", "services/ingest/api"),
             ("shared/libs/verify", "shared/core"),
-            ("shared/libs/filter", "shared/libs/verify"),
+            ("shared/libs/postgres", "shared/core"),
+            ("shared/libs/http1", "services/push-worker/api"),
             ("services/ingest", "shared/another"),
             ("services/hooksctl", "services/subscribe"),
             ("services/push-worker", "services/inspector"),
@@ -178,13 +246,30 @@ mod tests {
 
         let only_for_tests = [
             ("services/ingest", "tests/kit"),
-            ("services/ingest", "shared/libs/http1"),
+            ("shared/libs/http1", "tests/kit"),
             ("services/subscribe/api", "services/push-worker/api"),
             ("services/push-worker", "services/inspector/domain"),
         ];
         for (from, to) in only_for_tests {
             assert!(!is_allowed(from, to, false), "{from} -> {to}");
             assert!(is_allowed(from, to, true), "{from} -> {to}");
+        }
+    }
+
+    #[test]
+    fn all_product_code_may_use_a_library() {
+        for from in ["shared/libs/server", "shared/core", "services/ingest/api"] {
+            assert!(is_allowed(from, "shared/libs/net", false), "{from}");
+        }
+    }
+
+    #[test]
+    fn drivers_and_servers_are_recognised() {
+        for package in ["actix-http", "bb8-postgres", "tokio-postgres"] {
+            assert!(is_driver_or_server(package), "{package}");
+        }
+        for package in ["postgres-types", "tokio"] {
+            assert!(!is_driver_or_server(package), "{package}");
         }
     }
 }

@@ -39,6 +39,9 @@ const LAYERS: [(&str, &str); 6] = [
     ),
 ];
 
+/// The same for `shared/core`.
+const CORE_LAYERS: &str = "service sources db metrics config event secrets api timing";
+
 /// The same for the modules in the inspector's `console`.
 const CONSOLE_LAYERS: &str =
     "jump help overview event replay list sources subscriptions deliveries audit accounts parts";
@@ -314,6 +317,9 @@ pub fn check() -> Findings {
             &code_of(&root().join("services").join(program)),
         ));
     }
+
+    let core = code_of(&root().join("shared/core"));
+    violations.extend(against_order("core", CORE_LAYERS, &core));
 
     let console = as_crate(&code_of(&root().join("services/inspector")), "console");
     violations.extend(against_order("console", CONSOLE_LAYERS, &console));
