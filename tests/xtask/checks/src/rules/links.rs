@@ -181,6 +181,11 @@ fn missing_documents(documents: &Documents) -> Findings {
     let mut findings = Findings::new();
 
     for (file, text) in text_files(&root) {
+        // A numbered migration can't be edited when a document moves.
+        if relative(&file).starts_with("migrations/0") {
+            continue;
+        }
+
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/._-#".contains(c));
         for word in words
             .map(|word| word.trim_end_matches('.'))
