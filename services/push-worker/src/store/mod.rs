@@ -19,6 +19,7 @@
 //!   event with that count, and to reset the count.
 
 mod claimed;
+pub mod day_sql;
 mod events;
 mod filters;
 mod health;
@@ -58,7 +59,7 @@ pub use test_requests::{TestRequest, finish_test, postpone_test, start_tests};
 pub use totals::{Tally, TallyKey, add_totals};
 pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_interrupted};
 
-use hooks_core::db::DaySql;
+use day_sql::DaySql;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::event::ids;
 use hooks_postgres::query;

@@ -1,7 +1,6 @@
 //! What the services agree on in the database: the schema's version, the NOTIFY channel, when a
 //! standby may be read, how events are read, and how retries are made due.
 
-mod day_sql;
 pub mod duplicates;
 pub mod event_days;
 mod event_row;
@@ -14,7 +13,6 @@ mod standby;
 pub mod stored_body;
 mod targets;
 
-pub use day_sql::DaySql;
 pub use notify::{CHANNEL, ChangeHint, notify, notify_or_log};
 pub(crate) use readiness::watch_database;
 pub use readiness::{DATABASE, SCHEMA};

@@ -1,6 +1,6 @@
 //! Statements on one partition of the event log.
 
-use crate::timing::day::Day;
+use hooks_core::timing::day::Day;
 use hooks_postgres::{Connection, with_name};
 use tokio_postgres::{Error, Statement};
 
