@@ -31,7 +31,7 @@ const LAYERS: [(&str, &str); 6] = [
         "app routes console alerts overview erasure findings events push audit accounts sources \
          problems event_log ui http state",
     ),
-    ("inspector/domain", "push event_log wording"),
+    ("inspector/domain", "push event_log store wording"),
     (
         "hooksctl",
         "commands args dev forwarding results client database whole_config discovery output \
