@@ -2,7 +2,7 @@
 
 use hooks_core::config::Service;
 use hooks_core::service;
-use hooks_core::service::allocator::SplitAllocator;
+use hooks_server::allocator::SplitAllocator;
 
 #[global_allocator]
 static ALLOCATOR: SplitAllocator<mimalloc::MiMalloc> = SplitAllocator(mimalloc::MiMalloc);

@@ -130,9 +130,7 @@ fn source_tokens() -> Result<BTreeMap<String, Secret>, CommandError> {
 
 fn parse_source_token(pair: &str) -> Result<(String, Secret), CommandError> {
     match pair.trim().split_once('=') {
-        Some((source, token))
-            if hooks_core::api::name::check(source).is_ok() && !token.is_empty() =>
-        {
+        Some((source, token)) if hooks_input::name::check(source).is_ok() && !token.is_empty() => {
             Ok((source.to_owned(), Secret::from(token)))
         }
         _ => Err(CommandError::usage(

@@ -3,7 +3,7 @@
 //! A pasted command passes through a terminal and a line editor before a shell parses it. Both of
 //! them ignore quotes, so some characters must not be in the command at all.
 
-use hooks_core::api::name::is_invisible;
+use hooks_input::name::is_invisible;
 
 /// Writes text as one argument for bash, zsh and fish, in quotes if it needs them.
 ///

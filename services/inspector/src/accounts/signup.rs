@@ -6,7 +6,7 @@ use crate::http::IncomingRequest;
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::state::AppState;
-use hooks_core::api::name;
+use hooks_input::name;
 use hooks_inspector_api::accounts::User;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::{ErrorCode, invite};

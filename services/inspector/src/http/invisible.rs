@@ -4,7 +4,7 @@
 //! page shows text from senders, so this module processes the finished HTML instead of relying on
 //! each page to reveal them.
 
-use hooks_core::api::name::is_invisible;
+use hooks_input::name::is_invisible;
 
 /// The beginnings of the elements that can contain only text.
 const TEXT_ONLY_TAGS: [&str; 4] = ["<title", "<option", "<text", "<tspan"];

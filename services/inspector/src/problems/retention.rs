@@ -5,7 +5,7 @@ use super::draft::{Assessment, Draft, duration_text};
 use super::relay::subject;
 use super::store::retention::{AmbiguousPeriod, Keeper, RetentionFacts};
 use crate::ui::wording::{are, counted, join_names, size};
-use hooks_core::timing::period;
+use hooks_input::period;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use hooks_inspector_api::shell::name_or_id;
 use time::Duration;

@@ -480,7 +480,7 @@ fn check_name(name: &str) -> Result<(), FieldError> {
     if name.starts_with("sub_") {
         return Err("must not begin with `sub_`, because commands would read it as an id".into());
     }
-    hooks_core::api::name::check(name)
+    hooks_input::name::check(name)
 }
 
 fn filter_schema() -> Schema {

@@ -1,6 +1,5 @@
-//! The conventions of the APIs: enums that are stored as text, checks for names, and pagination.
+//! The conventions of the APIs: enums that are stored as text, and pagination.
 
-pub mod name;
 mod page;
 pub mod text;
 

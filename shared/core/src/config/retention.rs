@@ -1,7 +1,7 @@
 //! The settings that say how long data is kept.
 
 use crate::FieldError;
-use crate::timing::period;
+use hooks_input::period;
 use hooks_input::settings::{Expanded, Variable};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -1,7 +1,6 @@
 //! The command line of the services, and their common `main`.
 
 pub mod admin;
-pub mod allocator;
 mod error;
 mod healthcheck;
 mod instance;
@@ -10,7 +9,6 @@ pub mod logging;
 pub mod production;
 mod runtime;
 mod settings;
-mod signals;
 #[cfg(feature = "spans")]
 pub mod spans;
 
@@ -23,9 +21,9 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 use futures_util::future::LocalBoxFuture;
 use healthcheck::HealthcheckKind;
+use hooks_server::{allocator, signals};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use tokio_util::sync::CancellationToken;
 
 #[derive(Debug, Clone, Parser)]
 #[command(version)]
@@ -185,7 +183,7 @@ pub async fn run<R: RunningService>(
     about: &'static str,
     start: impl AsyncFn(R::Config, &Addresses) -> Result<R, StartError>,
 ) -> ExitCode {
-    crate::service::allocator::configure_system();
+    allocator::configure_system();
 
     let matches = ServiceArgs::command()
         .name(service.program())
@@ -281,7 +279,7 @@ async fn serve_until_stopped<R: RunningService>(
     config: R::Config,
     start: impl AsyncFn(R::Config, &Addresses) -> Result<R, StartError>,
 ) -> Result<(), StartError> {
-    let stopping = cancel_on_signals().map_err(signal_error)?;
+    let stopping = signals::cancel_on_signals().map_err(signal_error)?;
     let mut hangup = signals::hangup().map_err(signal_error)?;
 
     let addresses = Addresses {
@@ -357,28 +355,6 @@ fn signal_error(source: std::io::Error) -> StartError {
     }
 }
 
-/// Returns a token that SIGTERM or SIGINT cancels.
-///
-/// # Errors
-/// If the signal handlers cannot be installed.
-pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
-    let mut terminate = signals::terminate()?;
-    let mut interrupt = signals::interrupt()?;
-    let shutdown = CancellationToken::new();
-
-    let trigger = shutdown.clone();
-    tokio::spawn(async move {
-        let name = tokio::select! {
-            _ = terminate.recv() => "SIGTERM",
-            _ = interrupt.recv() => "SIGINT",
-        };
-        log::info!("received {name}, stopping");
-        trigger.cancel();
-    });
-    Ok(shutdown)
-}
-
-/// Logs the addresses of the service. Scripts read this line.
 fn log_addresses(running: &impl RunningService) {
     let ServiceRuntime {
         address,

@@ -1,6 +1,5 @@
-//! Clocks, days, periods and timestamps.
+//! Clocks, days and timestamps.
 
 pub mod clock;
 pub mod day;
-pub mod period;
 pub mod timestamp;

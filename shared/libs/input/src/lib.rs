@@ -7,6 +7,8 @@ mod error;
 pub mod json;
 pub mod key_format;
 pub mod media_type;
+pub mod name;
+pub mod period;
 pub mod secret_file;
 pub mod settings;
 pub mod size;

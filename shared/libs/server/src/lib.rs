@@ -10,6 +10,7 @@
 //! reusable.
 
 pub mod admission;
+pub mod allocator;
 pub mod body_memory;
 pub mod budget;
 mod capacity;
@@ -18,6 +19,7 @@ mod malformed;
 pub mod quota;
 pub mod routes;
 mod sandbox;
+pub mod signals;
 mod tap;
 
 pub use malformed::HeadError;

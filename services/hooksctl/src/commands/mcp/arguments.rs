@@ -92,7 +92,7 @@ impl TryFrom<String> for Source {
     type Error = FieldError;
 
     fn try_from(name: String) -> Result<Self, FieldError> {
-        hooks_core::api::name::check(&name)?;
+        hooks_input::name::check(&name)?;
         // URLs drop these segments, so the request would reach another route.
         if matches!(name.as_str(), "." | "..") {
             return Err("must name a source, such as `stripe`".into());

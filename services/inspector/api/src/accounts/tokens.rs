@@ -1,8 +1,9 @@
 //! Tokens and the rules for new ones.
 
 use crate::{TokenKind, query};
-use hooks_core::api::{MAX_PAGE_SIZE, name};
+use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::{FieldError, Timestamp};
+use hooks_input::name;
 use serde::{Deserialize, Serialize};
 use std::str::FromStr;
 use utoipa::{IntoParams, ToSchema};

@@ -10,8 +10,7 @@ use crate::repository::{crates_in, metadata, relative, root, sources};
 /// The folders of the three services that share only the schema and `shared/`.
 const SERVICES: [&str; 3] = ["ingest", "subscribe", "push-worker"];
 /// The modules of the core that fewer than two of them use. ADR 9 has the reasons.
-const CORE_EXCEPTIONS: [&str; 8] = [
-    "api::name",
+const CORE_EXCEPTIONS: [&str; 7] = [
     "api::page",
     "db::duplicates",
     "db::event_days",

@@ -1,11 +1,11 @@
 //! *Periods*: the durations that say how long data is kept.
 //!
-//! They can be long, so they have more units than [other durations](hooks_input::duration). For the same
+//! They can be long, so they have more units than [other durations](crate::duration). For the same
 //! reason, `m` is not among them: somebody who keeps events for `6m` probably means months, and
 //! minutes would delete almost everything.
 
 use crate::FieldError;
-use hooks_input::duration::{ExactDuration, MAX_DURATION};
+use crate::duration::{ExactDuration, MAX_DURATION};
 use std::time::Duration;
 
 const MINUTE: Duration = Duration::from_mins(1);
@@ -51,7 +51,7 @@ pub fn describe_readings(text: &str) -> String {
     format!("`{text}` can mean months or minutes: write {spellings}")
 }
 
-/// Writes a period so that [`parse`] and [`hooks_input::duration::parse`] both read it.
+/// Writes a period so that [`parse`] and [`crate::duration::parse`] both read it.
 pub fn write(period: Duration) -> String {
     let exact = ExactDuration::from(period);
     if exact.is_in_minutes() {

@@ -1,5 +1,5 @@
-//! Checks the names that users choose for tokens, people and subscriptions. Other users see these
-//! names in lists, so a name must not contain invisible characters.
+//! Checks the names that users choose for things. Other users see these names in lists, so a name
+//! must not contain invisible characters.
 
 use crate::FieldError;
 

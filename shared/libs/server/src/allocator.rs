@@ -9,7 +9,7 @@ const LARGE_BYTES: usize = 4 << 20;
 
 /// Makes the system's allocator map each large block on its own. glibc would keep blocks of up to
 /// 32 MiB for each thread.
-pub(crate) fn configure_system() {
+pub fn configure_system() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     // SAFETY: `mallopt` takes no pointers, and accepts any value.
     unsafe {
