@@ -181,8 +181,8 @@ fn missing_documents(documents: &Documents) -> Findings {
     let mut findings = Findings::new();
 
     for (file, text) in text_files(&root) {
-        // A numbered migration can't be edited when a document moves.
-        if relative(&file).starts_with("migrations/0") {
+        // This migration names the old place of a document, and can't be edited.
+        if relative(&file) == "migrations/0104_create_deliveries.sql" {
             continue;
         }
 
