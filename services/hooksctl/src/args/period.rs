@@ -3,8 +3,7 @@
 use crate::error::CommandError;
 use crate::output::{note, zoned_time};
 use hooks_core::{FieldError, Timestamp};
-use hooks_input::duration;
-use hooks_input::period;
+use hooks_input::{duration, period};
 use hooks_push_api::settings::StartPosition;
 use time::macros::format_description;
 use time::{Date, Duration, OffsetDateTime, PrimitiveDateTime, Time, UtcOffset};

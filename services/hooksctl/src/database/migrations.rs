@@ -8,8 +8,7 @@ use anyhow::{Context, Result, bail};
 use hooks_core::db::{SCHEMA_VERSION, SchemaState, check_schema};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_input::secret_file;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, describe};
+use hooks_postgres::{Connection, describe, query};
 use refinery_core::{Migration, Runner};
 
 /// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.

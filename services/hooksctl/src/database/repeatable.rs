@@ -3,8 +3,7 @@
 
 use super::{statement_error, store};
 use anyhow::{Result, bail};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FailureKind, failure_kind, transaction};
+use hooks_postgres::{Connection, FailureKind, failure_kind, query, transaction};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -3,8 +3,7 @@
 use super::{statement_error, store};
 use anyhow::Result;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 
 /// Tells the user that [`raise_numbers`] has succeeded.
 pub const RAISED: &str = "every source's numbers were raised above all that were used";

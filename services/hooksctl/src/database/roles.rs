@@ -7,8 +7,7 @@ use crate::error::CommandError;
 use crate::output::{counted, hooksctl, with_commands};
 use anyhow::Result;
 use hooks_core::{ExposeSecret as _, Secret};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use tokio_postgres::error::SqlState;
 
 /// The login roles, without their prefix.

@@ -3,8 +3,7 @@
 
 use super::{statement_error, store};
 use anyhow::Result;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 
 /// A row of `sequences.sql`.
 #[derive(FromRow)]

@@ -11,8 +11,7 @@ use hooks_core::secrets::token::{self, ADMIN_SCOPE, CREDENTIALS_SCOPE};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::dev::{ADMIN_TOKEN, LISTENER_TOKEN};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget};
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, query};
 use uuid::Uuid;
 
 /// Migrates the schema. `passwords` is given if `dev` runs the database itself. In any other

@@ -8,8 +8,7 @@
 
 use crate::sources::senders::ApparentSender;
 use crate::store;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, Pool, StoreError};
+use hooks_postgres::{Connection, Pool, StoreError, query};
 use hooks_telemetry::tasks::restarting;
 use hooks_verify::SignatureCheck;
 use parking_lot::{Mutex, MutexGuard};

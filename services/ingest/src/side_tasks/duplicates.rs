@@ -5,8 +5,7 @@
 use crate::store;
 use crate::store::event::Redelivery;
 use hooks_core::db::notify_or_log;
-use hooks_postgres::query;
-use hooks_postgres::{Pool, StoreError};
+use hooks_postgres::{Pool, StoreError, query};
 use hooks_telemetry::tasks::restarting;
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -3,8 +3,7 @@
 //! sent before the handshake is recorded.
 
 use crate::store;
-use hooks_postgres::query;
-use hooks_postgres::{Pool, describe};
+use hooks_postgres::{Pool, describe, query};
 use hooks_telemetry::log_limit::LogLimit;
 use hooks_telemetry::tasks::restarting;
 use hooks_verify::{Fetch, FetchError, FetchRequest};

@@ -2,8 +2,7 @@
 //! installation may have no push-worker, or may have been suspended for more than a week.
 
 use crate::store;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, StoreError, describe};
+use hooks_postgres::{Connection, StoreError, describe, query};
 use time::Date;
 
 /// Creates missing partitions up to a week ahead. Returns true if it created any. Must not run

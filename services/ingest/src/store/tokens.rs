@@ -2,8 +2,7 @@
 
 use crate::store;
 use hooks_core::secrets::token;
-use hooks_postgres::query;
-use hooks_postgres::{Pool, StoreError};
+use hooks_postgres::{Pool, StoreError, query};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;

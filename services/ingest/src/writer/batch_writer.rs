@@ -14,10 +14,9 @@ use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
 use crate::store::{self, append_failure, partitions};
 use hooks_net::backoff::Backoff;
-use hooks_postgres::query;
 use hooks_postgres::{
     Connection, ConnectionOptions, FailureKind, IDLE_LIMIT, ReconnectingConnection, StoreError,
-    describe, failure_kind,
+    describe, failure_kind, query,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -7,8 +7,7 @@ use super::columns::{AppendParameters, BatchColumns};
 use crate::store;
 use crate::store::event::NewEvent;
 use futures_util::join;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, pipeline};
+use hooks_postgres::{Connection, pipeline, query};
 use tokio_postgres::{Error, Row, Statement};
 
 /// Where an event of a batch is in the log.

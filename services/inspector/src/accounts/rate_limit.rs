@@ -4,8 +4,7 @@
 use super::store::limits::{REFUND, TAKE, WAIT};
 use crate::http::caller::RequestOrigin;
 use crate::http::error::Error;
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 

@@ -4,8 +4,7 @@ use super::samples::{MAX_BODY_BYTES, SampledEvent, neighbours_per_side};
 use crate::event_log::store::summaries::{self, SummaryInput, SummaryRequest};
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::push::Subscription;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
 

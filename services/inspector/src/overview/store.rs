@@ -1,8 +1,7 @@
 //! SQL for the *first visit*, during which a new relay's home page shows setup steps. It stores
 //! whether that phase has ended, and checks the per-minute samples for a connected listener.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, StoreError};
+use hooks_postgres::{Connection, StoreError, query};
 
 hooks_postgres::statements! {
     FIRST_VISIT_END = "select ended_at from hooks_relay.first_visit";

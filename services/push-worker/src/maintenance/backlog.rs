@@ -7,8 +7,7 @@ use super::settings::MaintenanceSettings;
 use super::{kept, statements};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, describe, transaction};
+use hooks_postgres::{Connection, FromRow, describe, query, transaction};
 use serde_json::json;
 use time::OffsetDateTime;
 

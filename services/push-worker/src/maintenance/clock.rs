@@ -5,8 +5,7 @@
 
 use super::error::Error;
 use super::statements;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use time::{Duration, OffsetDateTime};
 
 /// How much faster than the clock the own time may advance, so that it catches up after a pause.

@@ -7,8 +7,7 @@ use super::partition::Partition;
 use super::progress::MaintenanceRun;
 use super::statements;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::FromRow;
-use hooks_postgres::query;
+use hooks_postgres::{FromRow, query};
 use tokio_postgres::error::SqlState;
 
 /// Whether a subscription needs an event of one of these periods.

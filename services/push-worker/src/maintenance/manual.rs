@@ -9,8 +9,7 @@ use super::run::{RunResult, read_retentions, run_once};
 use super::settings::MaintenanceSettings;
 use super::statements;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use time::OffsetDateTime;
 
 /// A plan to set the own time of maintenance to the database's clock.

@@ -11,8 +11,7 @@ use super::statements;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::timing::day::Day;
 use hooks_net::backoff::Backoff;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FailureKind, FromRow, failure_kind};
+use hooks_postgres::{Connection, FailureKind, FromRow, failure_kind, query};
 use std::time::Duration;
 use time::{Date, OffsetDateTime};
 

@@ -10,8 +10,7 @@ use super::{compaction, history, partition, retention, statements};
 use hooks_core::config::Retention;
 use hooks_core::db::check_schema;
 use hooks_core::sources::{OtherRetentions, Retentions};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, Query, connect};
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, Query, connect, query};
 use std::time::Duration;
 use time::OffsetDateTime;
 

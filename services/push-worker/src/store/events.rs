@@ -4,8 +4,7 @@ use super::claimed::{ClaimedDelivery, EventKey};
 use super::{Error, FETCH_EVENTS, FIND_ERASED};
 use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
-use hooks_postgres::{Connection, FromRow};
-use hooks_postgres::{params, query};
+use hooks_postgres::{Connection, FromRow, params, query};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// A loaded event. Its body is left out if it is large.

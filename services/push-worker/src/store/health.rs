@@ -9,8 +9,7 @@ use crate::work::window::WindowChange;
 use hooks_core::db::reschedule::Outage;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::event::ids;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, transaction};
+use hooks_postgres::{Connection, FromRow, query, transaction};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 

@@ -21,8 +21,7 @@
 use super::lock::LockedSubscription;
 use super::{ADVANCE_KEYS, Error, read_rows};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 
 /// How many deliveries of a subscription were replaced by newer ones while its keys were advanced
 /// (invariant "the newest event wins").

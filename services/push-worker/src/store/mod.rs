@@ -62,8 +62,7 @@ pub use unsent::{cancel, cancel_erased, fail_unsent, release, release_interrupte
 use day_sql::DaySql;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::event::ids;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, transaction};
+use hooks_postgres::{Connection, FromRow, query, transaction};
 use hooks_push_api::LagCause;
 use std::time::Duration;
 use tokio_postgres::Row;

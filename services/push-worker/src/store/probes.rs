@@ -2,8 +2,7 @@
 
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_PROBE, START_PROBES};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use std::time::Duration;
 use time::OffsetDateTime;
 

@@ -15,8 +15,7 @@ use super::{
 use crate::work::result::AttemptResult;
 use crate::work::verdict::Verdict;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_postgres::query;
-use hooks_postgres::{BEGIN, Connection, FromRow};
+use hooks_postgres::{BEGIN, Connection, FromRow, query};
 use hooks_push_api::{ErrorKind, Outcome, SignatureRenewal};
 use std::collections::HashSet;
 use std::time::Duration;

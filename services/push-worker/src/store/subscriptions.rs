@@ -2,8 +2,7 @@
 
 use super::{CONFIRM, DISABLE, Error, REPORT_QUARANTINED, WITH_WORK};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use hooks_push_api::settings::StoredSettings;
 use std::collections::{BTreeMap, HashMap};
 use time::OffsetDateTime;

@@ -12,8 +12,7 @@ use super::{
 use futures_util::future::join_all;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_core::timing::day::Day;
-use hooks_postgres::{Connection, FromRow, Sql, Transaction};
-use hooks_postgres::{params, query};
+use hooks_postgres::{Connection, FromRow, Sql, Transaction, params, query};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use time::OffsetDateTime;

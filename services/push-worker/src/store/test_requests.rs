@@ -3,8 +3,7 @@
 use super::subscriptions::StoredSubscription;
 use super::{Error, FINISH_TEST, POSTPONE_TEST, START_TESTS, whole_millis};
 use crate::work::result::AttemptResult;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use std::time::Duration;
 use time::OffsetDateTime;
 

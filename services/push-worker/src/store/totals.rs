@@ -2,8 +2,7 @@
 
 use super::{ADD_TOTALS, Error, column};
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use time::OffsetDateTime;
 
 /// Identifies a [`Tally`] by its minute, source and subscription. Sorts by time, oldest first.

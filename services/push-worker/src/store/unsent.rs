@@ -7,8 +7,7 @@ use super::{
     under_cursor_locks,
 };
 use hooks_core::event::delivery::{DeliveryId, FailureReason, SubscriptionId};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use uuid::Uuid;
 
 /// Releases claims, so that their deliveries are due again. Returns how many claims were still

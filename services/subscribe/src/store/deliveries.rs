@@ -1,7 +1,6 @@
 //! The deliveries of an event. This service only reads them.
 
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use hooks_subscribe_api::EventDelivery;
 use tokio_postgres::Error;
 

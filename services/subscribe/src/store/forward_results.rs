@@ -1,7 +1,6 @@
 //! The results that `hooksctl forward` reports. This service can add them, but not read them.
 
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use hooks_subscribe_api::forward::ForwardReport;
 use tokio_postgres::Error;
 use tokio_postgres::types::Json;

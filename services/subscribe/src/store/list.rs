@@ -2,8 +2,7 @@
 
 use hooks_core::db::event_days::DaySpan;
 use hooks_core::timing::day::Day;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use hooks_subscribe_api::{ListQuery, Order};
 use time::OffsetDateTime;
 use tokio_postgres::Error;

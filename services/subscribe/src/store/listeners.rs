@@ -1,7 +1,6 @@
 //! The `listeners` table, which shows the open streams in the console.
 
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 use uuid::Uuid;

@@ -1,8 +1,7 @@
 //! Replay requests: an operator asks to send an event again to all current listeners, or a user
 //! asks to send it to their own forwarder.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 use uuid::Uuid;

@@ -1,7 +1,6 @@
 //! Bearer tokens. The database stores only their hashes.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use tokio_postgres::Error;
 use uuid::Uuid;
 

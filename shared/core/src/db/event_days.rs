@@ -2,8 +2,7 @@
 //! statement that knows the day reads only one partition.
 
 use crate::timing::day::Day;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use tokio_postgres::Error;
 
 hooks_postgres::statements! {

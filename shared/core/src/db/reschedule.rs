@@ -3,8 +3,7 @@
 //!
 //! A *retry cycle* is one pass of a delivery through the retry schedule.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
 

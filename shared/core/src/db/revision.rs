@@ -1,7 +1,6 @@
 //! Lets a service check whether the events that it keeps in memory still match the database.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use uuid::Uuid;
 
 hooks_postgres::statements! {

@@ -1,7 +1,6 @@
 //! Checks whether the database schema fits this build. Only `hooksctl migrate` changes the schema.
 
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 
 /// The newest migration that this build knows.
 pub const SCHEMA_VERSION: i32 = 115;

@@ -2,9 +2,8 @@
 //! committed when the read began, so callers do not need to know which server responds. If the
 //! standby cannot guarantee that, callers read from the primary.
 
-use hooks_postgres::query;
 use hooks_postgres::{
-    ConnectionOptions, DatabaseTarget, FromRow, Pool, PooledConnection, StoreError, pool,
+    ConnectionOptions, DatabaseTarget, FromRow, Pool, PooledConnection, StoreError, pool, query,
 };
 use hooks_telemetry::metrics::Metrics;
 use hooks_telemetry::readiness::Readiness;

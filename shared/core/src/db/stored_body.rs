@@ -2,8 +2,7 @@
 
 use crate::timing::day::Day;
 use bytes::Bytes;
-use hooks_postgres::query;
-use hooks_postgres::{BYTES_PER_SECOND, Connection, FromRow, pipeline};
+use hooks_postgres::{BYTES_PER_SECOND, Connection, FromRow, pipeline, query};
 use tokio_postgres::{Error, Row};
 
 hooks_postgres::statements! {

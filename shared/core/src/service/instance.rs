@@ -4,8 +4,7 @@
 use super::settings::{RetentionSettings, ServiceConfig};
 use crate::config::Service;
 use crate::sources::RecordedRetentions;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, Pool, StoreError};
+use hooks_postgres::{Connection, Pool, StoreError, query};
 use hooks_telemetry::tasks::restarting;
 use std::time::Duration;
 use tokio::sync::watch;

@@ -2,8 +2,7 @@
 //! change about them: only a key that somebody has written shortens one (ADR 44).
 
 use crate::config::{Config, Retention, RetentionSetting, Source};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, StoreError};
+use hooks_postgres::{Connection, StoreError, query};
 use std::collections::HashMap;
 use tokio_postgres::Row;
 

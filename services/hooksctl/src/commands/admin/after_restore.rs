@@ -7,8 +7,7 @@ use crate::error::CommandError;
 use crate::output::{counted, done, hooksctl, line, note, with_commands};
 use anyhow::Result;
 use hooks_inspector_domain::store::restore::{RestoreState, state};
-use hooks_postgres::ConnectionOptions;
-use hooks_postgres::query;
+use hooks_postgres::{ConnectionOptions, query};
 use serde_json::json;
 
 /// What a restore undoes, and how to start safely. `guides/back-up.md` has the details.

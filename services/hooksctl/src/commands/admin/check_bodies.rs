@@ -8,8 +8,7 @@ use crate::interrupt::unless_interrupted;
 use crate::output::fields::json_line;
 use crate::output::{Screen, line};
 use anyhow::{Context, Result};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions, FromRow};
+use hooks_postgres::{Connection, ConnectionOptions, FromRow, query};
 use serde::Serialize;
 use time::Date;
 

@@ -15,8 +15,7 @@ use hooks_core::service::production;
 use hooks_http1::destination::Policy;
 use hooks_input::period;
 use hooks_inspector_api::config::parse_heartbeat_url;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget};
+use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, query};
 use std::path::PathBuf;
 
 /// Check the settings of the all-in-one image, and migrate its database

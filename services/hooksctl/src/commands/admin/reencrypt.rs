@@ -11,8 +11,7 @@ use crate::output::{hooksctl, note};
 use anyhow::Result;
 use hooks_core::secrets::sealed::{Keyring, OpenError, SecretLocation};
 use hooks_core::sources::{SecretBinding, SecretField};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions, FromRow};
+use hooks_postgres::{Connection, ConnectionOptions, FromRow, query};
 use hooks_push_api::encrypted_settings;
 use serde::Serialize;
 

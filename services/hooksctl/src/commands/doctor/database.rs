@@ -15,8 +15,9 @@ use hooks_core::config::ListenSetting;
 use hooks_core::db::{SchemaState, check_schema};
 use hooks_core::sources::{OnConflict, OtherRetentions, Retentions};
 use hooks_inspector_domain::store::store_problems::store_problems;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, connect_allowing_read_only};
+use hooks_postgres::{
+    Connection, ConnectionOptions, DatabaseTarget, connect_allowing_read_only, query,
+};
 use std::time::{Duration, Instant};
 
 /// How long the check of LISTEN waits for its notification.

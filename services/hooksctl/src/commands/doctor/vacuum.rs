@@ -7,8 +7,7 @@ use super::report::DoctorReport;
 use crate::database::{statement_error, store};
 use crate::output::{printable, rfc3339};
 use anyhow::Result;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 
 /// Checks for each thing that can keep PostgreSQL from vacuuming.
 pub(crate) async fn examine(connection: &Connection, report: &mut DoctorReport) -> Result<()> {

@@ -10,8 +10,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::secrets::sealed::SecretLocation;
 use hooks_inspector_domain::store::audit::Actor;
 use hooks_inspector_domain::store::captured;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, ConnectionOptions};
+use hooks_postgres::{Connection, ConnectionOptions, query};
 use serde_json::json;
 use time::OffsetDateTime;
 

@@ -19,8 +19,7 @@ use hooks_inspector_api::bulk_replay::{
     BatchResults, BusySubscription, ReplayedEvents, SubscriptionBatch,
 };
 use hooks_inspector_api::events::ReplayTargets;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::HashMap;

@@ -11,8 +11,7 @@ use super::transaction::lock;
 use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, transaction};
+use hooks_postgres::{Connection, FromRow, query, transaction};
 use time::OffsetDateTime;
 use uuid::Uuid;
 

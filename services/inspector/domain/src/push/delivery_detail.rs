@@ -9,8 +9,7 @@ use crate::wording::{backing_off, capped, counted, state_cause, time_left};
 use hooks_core::Timestamp;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, FailureReason};
 use hooks_inspector_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, UnsentFailure};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError, in_one_snapshot, unless_locked};
+use hooks_postgres::{Connection, FromRow, StoreError, in_one_snapshot, query, unless_locked};
 use hooks_push_api::{
     DueReason, Outcome, RetrySchedule, SignatureRenewal, SigningScheme, SubscriptionState,
     WindowReason,

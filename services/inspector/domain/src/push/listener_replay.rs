@@ -7,8 +7,7 @@ use hooks_core::db::event_days::day_containing;
 use hooks_core::db::notify_or_log;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::sources::Listener;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use serde_json::json;
 use time::OffsetDateTime;
 

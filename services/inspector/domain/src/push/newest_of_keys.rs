@@ -7,8 +7,7 @@
 use super::error::OperatorError;
 use super::store::statements::{NEWEST_OF_KEYS, REPLACE_FAILED};
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 use std::collections::HashMap;
 use uuid::Uuid;
 

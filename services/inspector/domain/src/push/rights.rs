@@ -5,8 +5,7 @@ use super::store::statements::ACTOR_RIGHTS;
 use crate::store::audit::Actor;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow};
+use hooks_postgres::{Connection, FromRow, query};
 
 /// The error for a member who tries an operator's action.
 pub const NEEDS_OPERATOR: &str = "this requires an operator or an administrator";

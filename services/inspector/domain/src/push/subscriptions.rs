@@ -23,8 +23,7 @@ use hooks_http1::destination::origin;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::{SettingsChange, Subscription, UpdatedSubscription};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, transaction};
+use hooks_postgres::{Connection, FromRow, query, transaction};
 use hooks_push_api::encrypted::{EncryptedSetting, EncryptedSettings, MASK};
 use hooks_push_api::settings::{
     NewSubscription, StartPosition, StoredSettings, SubscriptionSettings,

@@ -12,8 +12,7 @@ use hooks_core::event::ids;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::SubscriptionTest;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use time::OffsetDateTime;
 
 /// Asks the push-workers to send a test, even if the subscription is paused or disabled. Returns

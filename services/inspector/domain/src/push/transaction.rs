@@ -3,8 +3,7 @@
 use super::error::OperatorError;
 use super::store::statements::LOCK_CURSOR;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use hooks_push_api::SubscriptionState;
 
 /// Locks a subscription's row in `subscription_cursors` and returns the subscription's state.

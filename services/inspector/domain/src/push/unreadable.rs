@@ -8,8 +8,7 @@ use super::transaction::lock_unless_deleted;
 use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, transaction};
+use hooks_postgres::{Connection, FromRow, query, transaction};
 use serde_json::json;
 
 /// How many events one transaction dismisses. The subscription's claims wait meanwhile.

@@ -1,8 +1,7 @@
 //! Writes the audit log. Call [`record`] in the transaction of the action, if there is one.
 
 use hooks_inspector_api::audit::{AuditAction, AuditOutcome};
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use serde_json::Value;
 use std::net::IpAddr;
 use uuid::Uuid;

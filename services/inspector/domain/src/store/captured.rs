@@ -6,8 +6,7 @@ use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::Timestamp;
 use hooks_ingest_api::HANDSHAKE_WINDOW;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use serde_json::json;
 use time::OffsetDateTime;
 

@@ -4,8 +4,7 @@
 use crate::store::audit::{self, Actor, AuditEntry};
 use hooks_ingest_api::recovery::{Recovery, RecoveryRequest, RequestedRecovery};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, transaction};
+use hooks_postgres::{Connection, query, transaction};
 use serde_json::json;
 use std::time::Duration;
 use tokio_postgres::Error;

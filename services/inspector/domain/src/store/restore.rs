@@ -1,7 +1,6 @@
 //! Whether the database is a restored dump or a copy (ADR 17).
 
-use hooks_postgres::Connection;
-use hooks_postgres::query;
+use hooks_postgres::{Connection, query};
 use tokio_postgres::Error;
 
 hooks_postgres::statements! {

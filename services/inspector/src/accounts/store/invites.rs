@@ -3,8 +3,7 @@
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::Invite;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use time::OffsetDateTime;
 use uuid::Uuid;
 

@@ -1,7 +1,6 @@
 //! The browsers that have signed in to an account.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, StoreError};
+use hooks_postgres::{Connection, StoreError, query};
 use std::time::Duration;
 use uuid::Uuid;
 

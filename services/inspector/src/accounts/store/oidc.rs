@@ -3,8 +3,7 @@
 
 use hooks_inspector_api::accounts::{SignInFailure, StoppingToken};
 use hooks_inspector_api::config::OidcSettings;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::time::Duration;
 use uuid::Uuid;
 

@@ -1,8 +1,7 @@
 //! Device pairings, by which `hooksctl login` gets a token for a user's account.
 
 use hooks_inspector_api::accounts::PairingState;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use uuid::Uuid;

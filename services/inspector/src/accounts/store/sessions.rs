@@ -1,7 +1,6 @@
 //! Browser sessions.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::net::IpAddr;
 use std::time::Duration;
 use time::OffsetDateTime;

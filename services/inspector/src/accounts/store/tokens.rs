@@ -2,8 +2,7 @@
 
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{Token, TokenOwner};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use time::OffsetDateTime;
 use uuid::Uuid;
 

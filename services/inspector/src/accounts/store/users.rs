@@ -2,8 +2,7 @@
 
 use hooks_inspector_api::Role;
 use hooks_inspector_api::accounts::{UpdateUserRequest, User};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use time::OffsetDateTime;
 use uuid::Uuid;
 

@@ -1,8 +1,7 @@
 //! Reads the audit log. Rows are only ever added, so their ids rise with time.
 
 use hooks_inspector_api::audit::AuditOutcome;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use serde_json::Value;
 use std::collections::HashMap;
 use std::net::IpAddr;

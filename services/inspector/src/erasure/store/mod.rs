@@ -5,8 +5,7 @@ use crate::events::store::index;
 use hooks_core::Timestamp;
 use hooks_core::db::event_days::day_containing;
 use hooks_inspector_api::erasure::{ErasureResult, EventKey, NewErasure, PlannedEvent};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::ops::Range;
 use time::{Date, OffsetDateTime};
 

@@ -7,8 +7,7 @@ use crate::events::search::postings::{
 use bytes::Bytes;
 use hooks_core::db::event_days::{DaySpan, day_after};
 use hooks_inspector_api::erasure::EventKey;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::collections::BTreeMap;
 
 /// Once a block's pieces have more bytes than this, they are divided into slices, because every

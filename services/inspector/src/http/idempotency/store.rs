@@ -1,7 +1,6 @@
 //! Stores the responses to forms and to requests with an `Idempotency-Key`, for a day.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::time::Duration;
 
 hooks_postgres::statements! {

@@ -1,8 +1,7 @@
 //! Reads the events that the filters of subscriptions could not read.
 
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use time::OffsetDateTime;
 
 hooks_postgres::statements! {

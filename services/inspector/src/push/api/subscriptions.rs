@@ -13,8 +13,7 @@ use hooks_core::api::Page;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{ExposeSecret as _, FieldError, Secret};
 use hooks_http1::destination::origin;
-use hooks_input::body;
-use hooks_input::name;
+use hooks_input::{body, name};
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::push::{
     Attempt, PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionTest,

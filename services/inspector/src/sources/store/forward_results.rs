@@ -1,8 +1,7 @@
 //! The results that forwarders (`hooksctl forward`) have reported for an event, and the requests to
 //! replay an event to a forwarder.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use time::OffsetDateTime;
 use uuid::Uuid;
 

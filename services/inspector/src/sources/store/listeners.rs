@@ -2,8 +2,7 @@
 
 use hooks_inspector_api::overview::Process;
 use hooks_inspector_api::sources::Listener;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, StoreError};
+use hooks_postgres::{Connection, StoreError, query};
 use time::OffsetDateTime;
 
 hooks_postgres::statements! {

@@ -2,8 +2,7 @@
 
 use hooks_core::event::decode_headers;
 use hooks_inspector_api::sources::{RejectedRequest, Source};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use hooks_verify::{Header, SignatureCheck};
 
 hooks_postgres::statements! {

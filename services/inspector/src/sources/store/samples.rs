@@ -2,8 +2,7 @@
 //! *subjects* are the sources, subscriptions or services for which it is sampled. Idle subjects
 //! store no rows, so the statements that read samples fill in their values.
 
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::ops::RangeInclusive;
 use time::{Duration, OffsetDateTime};
 

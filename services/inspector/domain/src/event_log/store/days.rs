@@ -1,8 +1,7 @@
 //! Finds the days on which sources have events.
 
 use hooks_core::timing::day::Day;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, StoreError};
+use hooks_postgres::{Connection, StoreError, query};
 use time::Date;
 
 hooks_postgres::statements! {

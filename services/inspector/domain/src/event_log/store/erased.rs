@@ -2,8 +2,7 @@
 
 use hooks_core::db::event_days::day_containing;
 use hooks_core::event::Event;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::collections::HashSet;
 use time::OffsetDateTime;
 

@@ -2,8 +2,7 @@
 
 use bytes::Bytes;
 use hooks_core::timing::day::Day;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 
 hooks_postgres::statements! {
     READ = include_str!("summaries.sql");

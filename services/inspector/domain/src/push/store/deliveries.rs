@@ -4,8 +4,7 @@
 use crate::push::cause::{Cause, FailureGroup};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::push::{Attempt, Delivery, MAX_COUNTED, StateFilter, Subscription};
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;

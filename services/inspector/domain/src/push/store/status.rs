@@ -2,8 +2,7 @@
 
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_inspector_api::push::Subscription;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use hooks_push_api::BlockedKey;
 use hooks_push_api::settings::{StoredSettings, SubscriptionSettings};
 use std::collections::HashMap;

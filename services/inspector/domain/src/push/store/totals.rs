@@ -1,8 +1,7 @@
 //! Reads the totals of attempts, which workers add up per period for plots (ADR 41).
 
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use std::ops::Range;
 use time::{Duration, OffsetDateTime};
 

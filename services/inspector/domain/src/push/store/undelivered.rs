@@ -4,8 +4,7 @@
 use crate::event_log::store::events::ListPosition;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::push::MAX_COUNTED;
-use hooks_postgres::query;
-use hooks_postgres::{Connection, FromRow, StoreError};
+use hooks_postgres::{Connection, FromRow, StoreError, query};
 use time::OffsetDateTime;
 
 hooks_postgres::statements! {
