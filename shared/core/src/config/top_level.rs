@@ -94,7 +94,8 @@ pub struct TopLevelKeys {
     /// A direct connection for `LISTEN` and session locks, if `database_url` leads to a transaction
     /// pooler. With `off`, the services poll instead of listening.
     #[serde(default)]
-    #[schemars(extend("x-otherwise" = "`database_url`", "x-level" = "advanced", "x-reload" = false))]
+    #[schemars(extend("x-otherwise" = "`database_url`", "x-level" = "advanced"))]
+    #[schemars(extend("x-reload" = false))]
     listen_database_url: ListenSetting,
 
     /// A streaming standby that serves stored events. `HOOKS_SUBSCRIBE_READ_DATABASE_URL` and
