@@ -7,7 +7,6 @@ use crate::output::note;
 use crate::platform::HAS_DEV;
 use crate::platform::files::ensure_private;
 use anyhow::{Context as _, Result, ensure};
-use hooks_core::service::production;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::dev::{DevSettings, SignInLinks};
 use hooks_net::remote::is_loopback;
@@ -68,7 +67,9 @@ pub fn ingest_url() -> Option<String> {
 /// Creates a single-use link that signs in to the inspector of `dev`. Returns `None` in production,
 /// where such links do not work.
 pub fn sign_in_link(folder: &Path, inspector: &str) -> Result<Option<String>> {
-    if std::env::var(production::VARIABLE).is_ok_and(|text| text == "production") {
+    if std::env::var(hooks_core::config::dev::ENVIRONMENT_VARIABLE)
+        .is_ok_and(|text| text == "production")
+    {
         return Ok(None);
     }
 

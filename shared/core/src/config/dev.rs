@@ -1,8 +1,10 @@
 //! Whether `hooksctl dev` or Compose has started this process for development.
 
-use crate::service::production;
 use hooks_input::variables::Env;
 use std::net::IpAddr;
+
+/// The environment variable that says `production` or `development`.
+pub const ENVIRONMENT_VARIABLE: &str = "HOOKS_ENVIRONMENT";
 
 /// The environment variable that names the `.hooks` folder. `dev` sets it for every service.
 pub const FOLDER: &str = "HOOKS_DEV_FOLDER";
@@ -23,7 +25,7 @@ pub fn in_compose() -> bool {
 /// The `.hooks` folder. None in production, no matter who started the service. Also None if Compose
 /// publishes the ports to other machines.
 pub fn folder(env: Env<'_>) -> Option<String> {
-    if env(production::VARIABLE).is_some_and(|text| text == "production") {
+    if env(ENVIRONMENT_VARIABLE).is_some_and(|text| text == "production") {
         return None;
     }
 
@@ -40,5 +42,5 @@ pub fn folder(env: Env<'_>) -> Option<String> {
 /// Whether this is a developer's machine: `hooksctl dev` has started the process, or
 /// `HOOKS_ENVIRONMENT` is `development`, as in Compose.
 pub fn is_development(env: Env<'_>) -> bool {
-    folder(env).is_some() || env(production::VARIABLE).is_some_and(|text| text == "development")
+    folder(env).is_some() || env(ENVIRONMENT_VARIABLE).is_some_and(|text| text == "development")
 }

@@ -4,9 +4,8 @@ use super::recover::{RecoverKeys, RecoverSettings, RecoveryProvider};
 use super::retention::RetentionSetting;
 use super::source::{DedupeWindow, Source, SourceDefaults};
 use crate::{ExposeSecret as _, FieldError, Secret};
-use hooks_input::settings::{
-    HttpUrl, MINUTE, Reader, SecretText, Size, Span, Written, default, variable_name,
-};
+use hooks_input::settings::{HttpUrl, MINUTE, Reader, SecretText, Size, Span, Written, default};
+use hooks_input::variables::variable_name;
 use hooks_verify::schema::{AckSchema, RejectSchema, VerifierSchema};
 use schemars::JsonSchema;
 use serde::Deserialize;

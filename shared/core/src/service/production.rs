@@ -3,9 +3,7 @@
 //! such a secret.
 
 use super::StartError;
-
-/// The environment variable that says `production` or `development`.
-pub const VARIABLE: &str = "HOOKS_ENVIRONMENT";
+use crate::config::dev::ENVIRONMENT_VARIABLE;
 
 /// Every default secret contains the text `development-only`, either as it is or in base64.
 const DEFAULT_SECRET_MARKERS: [&str; 2] = ["development-only", "ZGV2ZWxvcG1lbnQtb25s"];
@@ -25,7 +23,7 @@ pub fn check() -> Result<(), StartError> {
 fn check_variables(variables: &[(String, String)]) -> Result<(), StartError> {
     let is_production = variables
         .iter()
-        .any(|(name, value)| name == VARIABLE && value == "production");
+        .any(|(name, value)| name == ENVIRONMENT_VARIABLE && value == "production");
     if !is_production {
         return Ok(());
     }
@@ -45,7 +43,7 @@ fn check_variables(variables: &[(String, String)]) -> Result<(), StartError> {
 
     with_defaults.sort_unstable();
     Err(StartError::from(format!(
-        "{VARIABLE} is `production`, but these variables contain public development defaults: {}; \
+        "{ENVIRONMENT_VARIABLE} is `production`, but these variables contain public development defaults: {}; \
          set each of them to a secret of your own",
         with_defaults.join(", ")
     )))
@@ -75,8 +73,9 @@ mod tests {
         ];
         assert_eq!(check_pairs(&with_defaults).ok(), Some(()));
 
-        let error = check_pairs(&[&with_defaults[..], &[(VARIABLE, "production")]].concat())
-            .expect_err("refused");
+        let error =
+            check_pairs(&[&with_defaults[..], &[(ENVIRONMENT_VARIABLE, "production")]].concat())
+                .expect_err("refused");
         assert!(
             error
                 .to_string()
@@ -89,7 +88,7 @@ mod tests {
         );
 
         assert_eq!(
-            check_pairs(&[(VARIABLE, "production"), ("OTHER", "fine")]).ok(),
+            check_pairs(&[(ENVIRONMENT_VARIABLE, "production"), ("OTHER", "fine")]).ok(),
             Some(())
         );
     }

@@ -115,6 +115,13 @@ fn prepend_step(step: String, error: FieldError) -> FieldError {
     FieldError::new(step + &error.field, error.message)
 }
 
+/// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.
+pub fn variable_name(value: &Value) -> Option<&str> {
+    let reference = value.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
+    let (name, _default) = reference.split_once(":-").unwrap_or((reference, ""));
+    Some(name)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

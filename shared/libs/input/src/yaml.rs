@@ -22,6 +22,9 @@ pub const NOT_A_STRING: &str = "YAML does not read this value as a string: put i
 const MAX_OPEN_BRACKETS: usize = 1000;
 
 /// Parses one YAML document. Resolves anchors and rejects tags.
+///
+/// # Errors
+/// If the text is not valid YAML, or is nested too deeply.
 pub fn parse(text: &str) -> Result<Value, YamlError> {
     if let Some(line) = first_too_deep_line(text) {
         let message = format!(

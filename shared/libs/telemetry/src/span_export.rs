@@ -28,6 +28,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Creates the processor that exports spans. Returns None if the environment selects no collector
 /// or disables spans.
+///
+/// # Errors
+/// If an `OTEL_…` variable is invalid or selects an unsupported protocol.
 pub fn processor(
     service: &'static str,
     env: impl Fn(&str) -> Option<String>,

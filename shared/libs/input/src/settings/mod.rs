@@ -40,4 +40,4 @@ pub use formats::{
     parsed,
 };
 pub use reader::Reader;
-pub use written::{Expanded, Written, variable_name};
+pub use written::{Expanded, Written};

@@ -1,8 +1,7 @@
 //! The deserializer for settings.
 
 use super::error::below;
-use super::written::{EXPANDED, WRITTEN, variable_name};
-use crate::variables::{Env, interpolate};
+use crate::variables::{Env, interpolate, variable_name};
 use crate::{FieldError, type_name};
 use serde::de::value::StrDeserializer;
 use serde::de::{DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, Visitor};
@@ -10,6 +9,11 @@ use serde::{Deserializer, forward_to_deserialize_any};
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
 use std::fmt;
+
+/// The name by which the reader recognises a [`super::Written`].
+pub(super) const WRITTEN: &str = "$written";
+/// The name by which the reader recognises an [`super::Expanded`].
+const EXPANDED: &str = "$expanded";
 
 /// How many errors [`Reader::read_all`] reports, because it reads the mapping again for each.
 const MAX_ERRORS: usize = 20;

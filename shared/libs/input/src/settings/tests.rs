@@ -93,7 +93,10 @@ fn written_value_needs_its_variable_only_when_it_is_read() {
     let reader = Reader::with_variables(&env);
     let error = server.password.read(reader, "password").expect_err("unset");
 
-    assert_eq!(variable_name(&server.password.value), Some("GONE"));
+    assert_eq!(
+        crate::variables::variable_name(&server.password.value),
+        Some("GONE")
+    );
     assert_eq!(error.field, "password");
 }
 

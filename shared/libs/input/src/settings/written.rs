@@ -1,6 +1,6 @@
 //! Values for which it matters how the user wrote them.
 
-use super::Reader;
+use super::reader::{Reader, WRITTEN};
 use crate::FieldError;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::{DeserializeOwned, Visitor};
@@ -9,18 +9,6 @@ use serde_json::Value;
 use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
-
-/// The name by which the reader recognises a [`Written`].
-pub(super) const WRITTEN: &str = "$written";
-/// The name by which the reader recognises an [`Expanded`].
-pub(super) const EXPANDED: &str = "$expanded";
-
-/// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.
-pub fn variable_name(value: &Value) -> Option<&str> {
-    let reference = value.as_str()?.strip_prefix("${")?.strip_suffix('}')?;
-    let (name, _default) = reference.split_once(":-").unwrap_or((reference, ""));
-    Some(name)
-}
 
 /// A string, and whether anybody has chosen it. Only a [`Reader`] can read this type.
 #[derive(Debug, Deserialize)]
