@@ -1,7 +1,7 @@
 //! The result of verifying a request.
 
 use crate::Secret;
-use crate::config::formats::words;
+use crate::config::schema_transforms::words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};

@@ -4,6 +4,7 @@
 pub(crate) mod formats;
 pub(crate) mod report;
 pub(crate) mod responses;
+pub(crate) mod schema_transforms;
 pub(crate) mod scheme_tree;
 pub(crate) mod scheme_type;
 pub(crate) mod settings;

@@ -1,7 +1,8 @@
 //! The responses to providers, for stored events and for rejected requests.
 
-use super::formats::{checked, status_in, without_null};
+use super::formats::{checked, status_in};
 use super::report::ValidationReport;
+use super::schema_transforms::without_null;
 use crate::verdict::Reason;
 use hooks_input::media_type::is_active_content;
 use schemars::JsonSchema;

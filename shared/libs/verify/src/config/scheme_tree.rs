@@ -2,7 +2,7 @@
 //! scheme. Looks up presets, applies the keys that override a preset, and distinguishes lists of
 //! alternatives from combinations (`combine: all` or `any`).
 
-use super::formats::words;
+use super::schema_transforms::words;
 use super::scheme_type::{PUBLISH, SchemeType};
 use crate::SettingsError;
 use crate::presets::{self, override_keys};

@@ -3,7 +3,8 @@
 use super::response::{ResponsePiece, parse_template};
 use super::{AcceptRule, ValueCondition, open_texts};
 use crate::SettingsError;
-use crate::config::formats::{Mapping, checked, entries, status_in, without_null, words};
+use crate::config::formats::{Mapping, checked, entries, status_in};
+use crate::config::schema_transforms::{without_null, words};
 use crate::request::selector::{self, Selector};
 use hooks_input::settings::{default, parsed};
 use regex::bytes::Regex;

@@ -1,6 +1,6 @@
 //! Text encodings of signatures and keys.
 
-use crate::config::formats::words;
+use crate::config::schema_transforms::words;
 use base64::engine::{DecodePaddingMode, Engine, GeneralPurpose, GeneralPurposeConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Digests and HMACs whose hash function is chosen by the configuration.
 
-use crate::config::formats::words;
+use crate::config::schema_transforms::words;
 use hmac::digest::{FixedOutput, Update};
 use hmac::{Hmac, KeyInit};
 use schemars::JsonSchema;

@@ -2,7 +2,8 @@
 
 use super::encoding::Encoding;
 use super::mac::Hash;
-use crate::config::formats::{Strings, without_null, words};
+use crate::config::formats::Strings;
+use crate::config::schema_transforms::{without_null, words};
 use crate::{ExposeSecret as _, Secret, SettingsError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

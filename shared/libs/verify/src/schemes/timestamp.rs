@@ -1,6 +1,6 @@
 //! Reads the time at which a request was signed, and checks it against the time limits.
 
-use crate::config::formats::words;
+use crate::config::schema_transforms::words;
 use crate::request::selector::Selector;
 use crate::verdict::{Reason, Rejection};
 use schemars::JsonSchema;

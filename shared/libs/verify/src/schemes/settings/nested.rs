@@ -2,8 +2,9 @@
 
 use super::values::Environment;
 use crate::Secret;
-use crate::config::formats::{Locations, checked, without_null};
+use crate::config::formats::{Locations, checked};
 use crate::config::report::ValidationReport;
+use crate::config::schema_transforms::without_null;
 use crate::config::scheme_tree::Table;
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::Hash;

@@ -1,7 +1,8 @@
 //! Reads the values of a scheme's keys that have rules of their own.
 
 use crate::Secret;
-use crate::config::formats::{checked, entries, texts, words};
+use crate::config::formats::{checked, entries, texts};
+use crate::config::schema_transforms::words;
 use crate::keys::key_set::KeySet;
 use crate::keys::mac::Hash;
 use crate::request::selector::{self, Selector};
