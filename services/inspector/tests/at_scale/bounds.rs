@@ -11,6 +11,10 @@ const MAX_PER_REQUEST: i64 = 50_000;
 /// Maximum number of pages to write the 500 deliveries of a replay's batch. A single replay uses
 /// the same statement, and gets `DEFAULT_MAX`.
 const MAX_PER_REPLAY_BATCH: i64 = 20_000;
+/// Maximum numbers of pages in a retry of 1,200 failures that lie in different pages: for the events
+/// of one step, if a key needs them, and for counting the subscription's deliveries.
+const MAX_FOR_SCATTERED_EVENTS: i64 = 3_500;
+const MAX_FOR_SCATTERED_COUNT: i64 = 6_000;
 
 /// Statements that may read more, and what their cost depends on. None depends on the length of the
 /// log or of the delivery history.
@@ -41,10 +45,8 @@ const HIGHER_LIMITS: &[(&str, i64)] = &[
     ("entries::LIST", 1_500),
     // The tokens of a page, each with its owner's current rights.
     ("tokens::LIST", 3_500),
-    // The events of one step of a retry, each in another page, if the filter or a key needs them.
-    ("events::OLDEST", 3_500),
     // Subscriptions times up to 2,002 counted rows, plus the oldest due delivery of each.
-    ("statements::LIST_SUBSCRIPTIONS", 6_000),
+    ("statements::LIST_SUBSCRIPTIONS", 4_000),
     // The same, with the rows of failed deliveries and the attempts of a few open ones.
     ("store::SUBSCRIPTION_FACTS", 8_000),
     ("samples::BACKLOG", 2_000),
@@ -170,10 +172,13 @@ pub fn broken_limits(request: &Request, failed: i64) -> Vec<String> {
 fn error(request: &Request, execution: &Execution, failed: i64) -> Option<String> {
     let name = execution.name.unwrap_or(&execution.text);
     let is_batch = request.label.starts_with("POST /api/events/replay ");
+    let is_scattered = request.label.ends_with(r#""sub_busy","state":"failed"}"#);
     let bound = match name {
         "statements::PLAN_RETRY" => DEFAULT_MAX + 5 * failed,
         "statements::LIST_RETRY" => DEFAULT_MAX + 10 * failed,
         "statements::REPLAY_EVENT" if is_batch => MAX_PER_REPLAY_BATCH,
+        "events::OLDEST" if is_scattered => MAX_FOR_SCATTERED_EVENTS,
+        "statements::LIST_SUBSCRIPTIONS" if is_scattered => MAX_FOR_SCATTERED_COUNT,
         name => HIGHER_LIMITS
             .iter()
             .find(|(known, _)| *known == name)
