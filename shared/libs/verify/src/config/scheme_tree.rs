@@ -148,7 +148,7 @@ fn resolve_at(value: &Value, path: &str, depth: usize) -> Result<SchemeTree<Tabl
 
     match value {
         Value::String(name) => resolve_name(name, path),
-        Value::Object(map) if map.contains_key("combine") => {
+        Value::Object(map) if map.contains_key("combine") || map.contains_key("of") => {
             resolve_combination(value, path, depth)
         }
         Value::Object(map) => resolve_table(map, path),

@@ -258,8 +258,11 @@ impl SchemeSettings {
     /// something else without that whole value.
     pub(crate) fn read(table: &Table, report: &ValidationReport) -> Option<Self> {
         let own_keys = type_keys::without_foreign_keys(table, report);
-        let (settings, errors) = Reader::STRICT.read_all(&Value::Object(own_keys));
+        let (settings, mut errors) = Reader::STRICT.read_all(&Value::Object(own_keys));
         let has_nested_error = errors.iter().any(|error| !table.has(&error.field));
+        for error in &mut errors {
+            type_keys::offer_own_keys(error, table);
+        }
         report.errors_in(&table.path, errors);
 
         if has_nested_error {
