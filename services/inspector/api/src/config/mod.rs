@@ -44,6 +44,7 @@ pub struct InspectorSettings {
 
     /// The retention of the audit log, at least `60s`. The default covers a yearly audit.
     #[serde(default = "default_audit_retention")]
+    #[schemars(extend("x-read-by" = ["inspector", "push-worker"]))]
     pub audit_retention: RetentionSetting,
 
     /// The [database connections](../guides/sizing.md) of one process. With too few, pages wait for
