@@ -55,7 +55,8 @@ pub fn secret_file(path: &Path) -> Result<Secret, CommandError> {
         Some("-") => {
             secret_file::read_from(std::io::stdin()).map_err(|error| unreadable_input(&error))?
         }
-        _ => Secret::from(file("--secret-file", path)?),
+        _ => secret_file::read_setting(path)
+            .map_err(|error| CommandError::usage(format!("--secret-file: {error}")))?,
     };
 
     if secret.expose_secret().is_empty() {

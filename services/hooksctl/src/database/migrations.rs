@@ -392,8 +392,7 @@ pub fn secret_variable(name: &str) -> Result<Option<Secret>> {
     let Ok(path) = std::env::var(format!("{name}_FILE")) else {
         return Ok(None);
     };
-    let text = secret_file::read(&path)
-        .with_context(|| format!("{name}_FILE names `{path}`, which cannot be read"))?;
+    let text = secret_file::read_setting(&path).with_context(|| format!("{name}_FILE"))?;
     let text = text.expose_secret();
     if text.is_empty() {
         bail!("{name}_FILE names `{path}`, which is empty");

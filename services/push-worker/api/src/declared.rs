@@ -34,6 +34,10 @@ pub fn read(
     read_entries(config, push, |members| {
         resolve(&members, folder, env).map_err(|error| vec![error])
     })
+    .map_err(|mut errors| {
+        variables::conceal(&mut errors, &json!(push.subscriptions), env);
+        errors
+    })
 }
 
 /// Checks the settings that need neither a variable nor a file.

@@ -27,7 +27,7 @@ pub use top_level::TopLevelKeys;
 
 use crate::{FieldError, Secret};
 use hooks_input::settings::Reader;
-use hooks_input::variables::Env;
+use hooks_input::variables::{self, Env};
 use hooks_input::yaml;
 use ipnet::IpNet;
 use serde::Deserialize;
@@ -317,6 +317,7 @@ pub fn parse<T: ReadConfig>(
     if sections.errors.is_empty() {
         Ok(config)
     } else {
+        variables::conceal(&mut sections.errors, &tree, env);
         Err(ConfigError::with_lines(file, text, sections.errors))
     }
 }

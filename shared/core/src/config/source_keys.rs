@@ -309,10 +309,8 @@ impl SourceReader<'_> {
     }
 
     fn secret_file(&self, path: &str) -> Result<Secret, FieldError> {
-        hooks_input::secret_file::read(self.folder.join(path)).map_err(|error| {
-            let message = format!(
-                "`{path}` cannot be read: {error}; a relative path starts at the configuration file"
-            );
+        hooks_input::secret_file::read_setting(self.folder.join(path)).map_err(|error| {
+            let message = format!("{error}; a relative path starts at the configuration file");
             FieldError::new("secret_file", message)
         })
     }

@@ -186,9 +186,8 @@ impl Keyring {
         let (name, text) = if let Some(text) = variable(KEYS_VARIABLE) {
             (KEYS_VARIABLE, Secret::from(text))
         } else if let Some(path) = variable(KEYS_FILE_VARIABLE) {
-            let text = hooks_input::secret_file::read(&path).map_err(|error| {
-                format!("{KEYS_FILE_VARIABLE}: `{path}` cannot be read: {error}")
-            })?;
+            let text = hooks_input::secret_file::read_setting(path)
+                .map_err(|error| format!("{KEYS_FILE_VARIABLE}: {error}"))?;
             (KEYS_FILE_VARIABLE, text)
         } else {
             return Ok(None);
@@ -491,8 +490,11 @@ mod tests {
             "{error}"
         );
 
-        let error =
-            Keyring::from_env(&|name| (name == KEYS_FILE_VARIABLE).then(|| "/nowhere".into()));
-        assert!(error.is_err_and(|error| error.message.contains("/nowhere")));
+        let key_as_path = |name: &str| (name == KEYS_FILE_VARIABLE).then(|| "1:hunter2".into());
+        let error = Keyring::from_env(&key_as_path).expect_err("no file");
+        assert!(
+            error.message.contains(KEYS_FILE_VARIABLE) && !error.message.contains("hunter2"),
+            "{error}"
+        );
     }
 }

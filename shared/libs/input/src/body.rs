@@ -3,6 +3,7 @@
 //! secret.
 
 use crate::FieldError;
+use crate::unknown::{shown_key, suggestion};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -49,17 +50,21 @@ pub fn missing(name: &str) -> FieldError {
 
 /// The error for a member that is not among `known`.
 pub fn unknown(name: &str, known: &[&str]) -> FieldError {
-    let name: String = name
+    let name: String = shown_key(name)
         .chars()
         .filter(|c| !c.is_control())
         .take(MAX_QUOTED_NAME_CHARS)
         .collect();
 
+    let suggestion = suggestion(&name, known);
     match known {
         [] => FieldError::new(name, "is not a member; there are none"),
         known => FieldError::new(
             name,
-            format!("is not a member; valid ones: {}", known.join(", ")),
+            format!(
+                "is not a member{suggestion}; valid ones: {}",
+                known.join(", ")
+            ),
         ),
     }
 }
@@ -179,6 +184,10 @@ mod tests {
             (r#"{"b": [1]}"#, "b[0]: must be an object"),
             (r#"{"c": 1}"#, "c: is not a member; valid ones: a, b"),
             (
+                r#"{"c:hunter2": null}"#,
+                "c:…: is not a member; valid ones: a, b",
+            ),
+            (
                 r#"{"b": [{"c": 1}]}"#,
                 "b[0].c: is not a member; there are none",
             ),
@@ -199,6 +208,14 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn unknown_member_gets_the_nearest_one() {
+        assert_eq!(
+            unknown("scheduel", &["factor", "schedule"]).message,
+            "is not a member (did you mean `schedule`?); valid ones: factor, schedule"
+        );
     }
 
     #[test]

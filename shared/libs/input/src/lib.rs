@@ -12,6 +12,7 @@ pub mod period;
 pub mod secret_file;
 pub mod settings;
 pub mod size;
+mod unknown;
 pub mod variables;
 pub mod yaml;
 

@@ -1,5 +1,6 @@
 //! Reads secrets from files, in the same way for every setting and flag.
 
+use crate::FieldError;
 use secrecy::SecretString;
 use std::io::{self, Read};
 use std::path::Path;
@@ -17,6 +18,21 @@ const MAX_BYTES: u64 = 1 << 20;
 /// nothing of the file.
 pub fn read(path: impl AsRef<Path>) -> io::Result<SecretString> {
     read_from(std::fs::File::open(path)?)
+}
+
+/// Like [`read`], for a setting or option in which people may write the secret itself by mistake.
+///
+/// # Errors
+/// As [`read`]. The message has the path only if that exists, because it may be the secret.
+pub fn read_setting(path: impl AsRef<Path>) -> Result<SecretString, FieldError> {
+    let path = path.as_ref();
+    read(path).map_err(|error| {
+        if path.exists() {
+            format!("`{}` cannot be read: {error}", path.display()).into()
+        } else {
+            format!("the file cannot be read: {error}").into()
+        }
+    })
 }
 
 /// Like [`read`], for a stream such as standard input.
@@ -66,6 +82,16 @@ mod tests {
             ("a\r", "a\r"),
         ] {
             assert_eq!(trim(text), secret);
+        }
+    }
+
+    #[test]
+    fn error_has_only_a_path_that_exists() {
+        let message = |path: &str| read_setting(path).expect_err("no file").message;
+
+        assert!(message("src").starts_with("`src` cannot be read"));
+        for secret in ["whsec_hunter2", "src/hunter2", &"hunter2".repeat(1000)] {
+            assert!(!message(secret).contains("hunter2"));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::FieldError;
 use serde_json::{Map, Value};
+use std::collections::HashMap;
 
 /// Looks up an environment variable. Tests pass their own function.
 pub type Env<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -113,6 +114,36 @@ pub fn resolve(value: &Value, env: Env<'_>) -> Result<Value, FieldError> {
 /// Puts a step such as `[0]` or `.name` before the path of an error.
 fn prepend_step(step: String, error: FieldError) -> FieldError {
     FieldError::new(step + &error.field, error.message)
+}
+
+/// Where an error quotes the result of a string with variables, quotes the string as it stands in
+/// `written` instead. A variable in the wrong setting may hold a secret.
+pub fn conceal(errors: &mut [FieldError], written: &Value, env: Env<'_>) {
+    let mut written_by_result = HashMap::new();
+    let mut pending = vec![written];
+    while let Some(value) = pending.pop() {
+        match value {
+            Value::String(text) if text.contains("${") => {
+                if let Ok(result) = interpolate(text, env)
+                    && !result.is_empty()
+                {
+                    written_by_result.insert(result, text.as_str());
+                }
+            }
+            Value::Array(items) => pending.extend(items),
+            Value::Object(map) => pending.extend(map.values()),
+            _ => {}
+        }
+    }
+
+    for error in errors {
+        let pieces: Vec<&str> = error
+            .message
+            .split('`')
+            .map(|piece| written_by_result.get(piece).copied().unwrap_or(piece))
+            .collect();
+        error.message = pieces.join("`");
+    }
 }
 
 /// The name in a value that is exactly `${NAME}` or `${NAME:-default}`.

@@ -275,8 +275,7 @@ async fn reset_password(global: &Global, inspector: &Inspector, args: ResetArgs)
     let password = match &args.password_file {
         None => URL_SAFE_NO_PAD.encode(rand::random::<[u8; PASSWORD_BYTES]>()),
         Some(path) => {
-            let text = secret_file::read(path)
-                .with_context(|| format!("--password-file: {} cannot be read", path.display()))?;
+            let text = secret_file::read_setting(path).context("--password-file")?;
             text.expose_secret().to_owned()
         }
     };

@@ -310,6 +310,39 @@ fn secrets_that_yaml_changes_are_rejected_without_being_shown() {
 }
 
 #[test]
+fn secret_in_the_wrong_place_is_not_shown() {
+    for (keys, expected) in [
+        (
+            "verifier: github, secret_file: new-secret",
+            "a.secret_file: the file cannot be read",
+        ),
+        (
+            "verifier: github, secret_file: '${NEW}'",
+            "a.secret_file: the file cannot be read",
+        ),
+        (
+            "verifier: github, secret:new-secret",
+            "a.secret:…: unknown key (did you mean `secret`?)",
+        ),
+        (
+            "verifier: '${NEW}', secret: s",
+            "a.verifier: there is no preset `${NEW}`",
+        ),
+        (
+            "verifier: github, secret: s, retention: '1${NEW}'",
+            "a.retention: `1${NEW}` is not a duration",
+        ),
+    ] {
+        let text = format!("database_url: x\nsources:\n  a: {{{keys}}}\n");
+
+        let message = errors(&text, Service::Ingest);
+
+        assert!(message.contains(expected), "{message}");
+        assert!(!message.contains("new-secret"), "{message}");
+    }
+}
+
+#[test]
 fn quoted_secrets_and_secrets_with_dollar_signs_are_unchanged() {
     let text = "sources:\n  a: {verifier: github, secret: '1234e10'}\n  b:\n    verifier: \
         github\n    secret: pa$$wo$rd$\n";
@@ -552,7 +585,7 @@ fn secret_file_loses_byte_order_mark_and_one_line_break() {
 
     let message = read(text).expect_err("one file is missing").to_string();
     assert!(
-        message.contains("sources.b.secret_file: `gone` cannot be read"),
+        message.contains("sources.b.secret_file: the file cannot be read"),
         "{message}"
     );
 

@@ -1,13 +1,9 @@
 //! Words serde's errors. Its own messages quote the wrong value, which may be a secret.
 
 use crate::FieldError;
+use crate::unknown::{shown_key, suggestion};
 use serde::de::{self, Expected, Unexpected};
 use std::fmt::Display;
-
-/// How similar a name must be to be suggested, from 0 to 1. One typing error in three letters is.
-const MIN_SIMILARITY: f64 = 0.6;
-/// Longer names get no suggestion, because a comparison takes time for each pair of letters.
-const MAX_NAME_BYTES: usize = 100;
 
 impl de::Error for FieldError {
     fn custom<T: Display>(message: T) -> Self {
@@ -47,7 +43,8 @@ impl de::Error for FieldError {
 
 /// The error for a key that is not among `valid`. It lists them, and suggests the nearest.
 pub fn unknown_key(key: &str, valid: &[&str]) -> FieldError {
-    let suggestion = suggestion(key, valid);
+    let key = shown_key(key);
+    let suggestion = suggestion(&key, valid);
     let mut names = valid.to_vec();
     names.sort_unstable();
 
@@ -56,24 +53,6 @@ pub fn unknown_key(key: &str, valid: &[&str]) -> FieldError {
         key,
         format!("unknown key{suggestion}; valid keys here: {names}"),
     )
-}
-
-/// Asks about the valid name that is nearest to `written`. Empty if none is near.
-fn suggestion(written: &str, valid: &[&str]) -> String {
-    if written.len() > MAX_NAME_BYTES {
-        return String::new();
-    }
-
-    let nearest = valid
-        .iter()
-        .map(|name| (strsim::normalized_damerau_levenshtein(written, name), name))
-        .max_by(|a, b| a.0.total_cmp(&b.0));
-    match nearest {
-        Some((similarity, name)) if similarity >= MIN_SIMILARITY => {
-            format!(" (did you mean `{name}`?)")
-        }
-        _ => String::new(),
-    }
 }
 
 /// Puts a key, an index such as `[0]`, or a whole path before the path of an error.

@@ -1,6 +1,7 @@
 //! The deserializer for settings.
 
 use super::error::below;
+use crate::unknown::shown_key;
 use crate::variables::{Env, interpolate, variable_name};
 use crate::{FieldError, type_name};
 use serde::de::value::StrDeserializer;
@@ -107,9 +108,9 @@ impl<'a> Reader<'a> {
 /// Removes the key at which `path` begins. An unknown key may itself contain a dot.
 fn remove_key(mapping: &mut Value, path: &str) -> Option<Value> {
     let map = mapping.as_object_mut()?;
+    let unknown = map.keys().find(|key| shown_key(key) == path).cloned();
     let first_step = path.split(['.', '[']).next()?;
-    map.shift_remove(path)
-        .or_else(|| map.shift_remove(first_step))
+    map.shift_remove(unknown.as_deref().unwrap_or(first_step))
 }
 
 /// One value of the document.
@@ -343,7 +344,7 @@ impl<'de, 'a, I: Iterator<Item = (&'a String, &'a Value)>> MapAccess<'de> for En
 
         seed.deserialize(StrDeserializer::new(key))
             .map(Some)
-            .map_err(|error| below(key, error))
+            .map_err(|error| below(&shown_key(key), error))
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(

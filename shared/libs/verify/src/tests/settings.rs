@@ -16,6 +16,19 @@ fn error_names_the_key_and_not_the_secret() {
             "verifier.secrt: unknown key (did you mean `secret`?)",
         ),
         (
+            json!({"type": "basic", "secret:hunter2": null}),
+            "verifier.secret:…: unknown key (did you mean `secret`?)",
+        ),
+        (
+            json!({"preset": "github", "form": "header:X"}),
+            "verifier.form: unknown key (did you mean `format`?); valid keys here: ack, algorithm, \
+             allowed_origins, body_begins,",
+        ),
+        (
+            json!({"combien": "all", "of": ["github", "stripe"]}),
+            "verifier.combien: unknown key (did you mean `combine`?)",
+        ),
+        (
             json!({"preset": "stripe", "timestamp": {"max_ag": 1}}),
             "verifier.timestamp.max_ag: unknown key (did you mean `max_age`?)",
         ),
