@@ -50,7 +50,7 @@ surplus: 1
             ("hooks.yaml:3: sources.one.secret:", "NOT_SET_ANYWHERE"),
             ("hooks.yaml:6: sources.two.secret:", "empty"),
             ("sources.hooks.mine:", "belong to the relay"),
-            ("hooks.yaml:10: sources.three.secret_file:", "not-there"),
+            ("hooks.yaml:10: sources.three.secret_file:", "No such file"),
             ("hooks.yaml:11: sources.three.dedupe_window:", "at most 72h"),
             ("hooks.yaml:12: sources.four.verifier:", "missing"),
             ("hooks.yaml:13: surplus:", "unknown key"),

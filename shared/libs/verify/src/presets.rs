@@ -223,6 +223,11 @@ pub fn preset(name: &str) -> Option<Preset> {
 pub fn unknown_preset(name: &str) -> String {
     let advice = advice(name)
         .unwrap_or_else(|| format!("see {REFERENCE} for all presets and for custom schemes"));
+
+    // A text that is longer than every name may be a secret in the wrong place.
+    if ENTRIES.keys().all(|known| known.len() < name.len()) {
+        return format!("there is no such preset; {advice}");
+    }
     format!("there is no preset `{name}`; {advice}")
 }
 

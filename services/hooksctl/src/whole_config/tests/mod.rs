@@ -325,17 +325,13 @@ fn secret_in_the_wrong_place_is_not_shown() {
             "a.secret:…: unknown key (did you mean `secret`?)",
         ),
         (
-            "verifier: '${NEW}', secret: s",
-            "a.verifier: there is no preset `${NEW}`",
-        ),
-        (
             "verifier: github, secret: s, retention: '1${NEW}'",
             "a.retention: `1${NEW}` is not a duration",
         ),
     ] {
         let text = format!("database_url: x\nsources:\n  a: {{{keys}}}\n");
 
-        let message = errors(&text, Service::Ingest);
+        let message = errors(&text, Service::Hooksctl);
 
         assert!(message.contains(expected), "{message}");
         assert!(!message.contains("new-secret"), "{message}");

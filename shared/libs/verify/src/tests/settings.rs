@@ -16,6 +16,10 @@ fn error_names_the_key_and_not_the_secret() {
             "verifier.secrt: unknown key (did you mean `secret`?)",
         ),
         (
+            json!("hunter2".repeat(4)),
+            "verifier: there is no such preset; see ",
+        ),
+        (
             json!({"type": "basic", "secret:hunter2": null}),
             "verifier.secret:…: unknown key (did you mean `secret`?)",
         ),
