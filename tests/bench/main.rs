@@ -70,7 +70,7 @@ async fn compare(options: &Options) {
         Scenario::Ingest => ingest::run(options).await,
         Scenario::Ordering => ordering::run(options).await,
         Scenario::Push => push::run(options).await,
-        Scenario::EventState => push_filter::run(options).await,
+        Scenario::PushFilter => push_filter::run(options).await,
         Scenario::Search => search::run(options).await,
         Scenario::SearchIndex => search_index::run(options).await,
         Scenario::Sustained => sustained::run(options).await,

@@ -18,7 +18,7 @@ pub enum Scenario {
     Ingest,
     Ordering,
     Push,
-    EventState,
+    PushFilter,
     Search,
     SearchIndex,
     /// Runs the whole relay through failures, and fails if it loses events or grows
@@ -36,7 +36,7 @@ impl Scenario {
         !matches!(
             self,
             Self::Forward
-                | Self::EventState
+                | Self::PushFilter
                 | Self::Search
                 | Self::SearchIndex
                 | Self::Soak
@@ -162,7 +162,7 @@ impl Options {
             }
             Scenario::Backlog
             | Scenario::Ordering
-            | Scenario::EventState
+            | Scenario::PushFilter
             | Scenario::Search
             | Scenario::Soak
             | Scenario::Quick
