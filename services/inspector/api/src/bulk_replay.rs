@@ -24,8 +24,12 @@ pub struct BulkReplay {
     pub from: Option<Timestamp>,
     /// Received before this time.
     pub until: Option<Timestamp>,
-    /// Search conditions, as in the list of events.
+    /// Search conditions, as in the list of events, but a bare value must be the whole value of a
+    /// field.
     pub q: Option<String>,
+    /// Let the bare values of `q` match as words too, as in the list of events.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub words: bool,
     /// Only events of this type, or of types such as `invoice.*,charge.failed`.
     #[serde(rename = "type")]
     pub event_type: Option<String>,

@@ -33,9 +33,13 @@ pub struct ErasureQuery {
     /// A list of at most 1,000 events.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<EventKey>,
-    /// The events that match this search or filter, as in the list of events.
+    /// The events that match this search or filter, as in the list of events, but a bare value must
+    /// be the whole value of a field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub q: Option<String>,
+    /// With `q`: let its bare values match as words too, as in the list of events.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub words: bool,
     /// The events whose body, headers or path have this text of 3 to 1,000 characters as a whole
     /// address, id or word, in any case and Unicode normal form.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -7,6 +7,7 @@ use hooks_core::event::Duplicates;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::{Timestamp, text_enum};
 use hooks_push_api::ErrorKind;
+use hooks_subscribe_api::Order;
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, Type};
@@ -19,8 +20,10 @@ pub struct SearchQuery {
     /// Only events of this source.
     pub source: Option<String>,
     /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A bare
-    /// value, such as `cus_123`, matches in any field.
+    /// value, such as `cus_123` or `müller`, matches as whole words in any field.
     pub q: Option<String>,
+    /// Whether a bare value must be the whole value of a field. Default: false.
+    pub whole_values: Option<bool>,
     /// Only events of this type, or of types such as `invoice.*,charge.failed`.
     #[serde(rename = "type")]
     pub event_type: Option<String>,
@@ -41,6 +44,13 @@ pub struct SearchQuery {
     /// Received before this time (RFC 3339).
     #[param(inline)]
     pub until: Option<Timestamp>,
+    /// Only events with a higher sequence. Needs `source`.
+    pub after: Option<i64>,
+    /// Only events with a lower sequence. Needs `source`.
+    pub before: Option<i64>,
+    /// `desc` lists the newest events first, and `asc` the oldest. Default: `desc`.
+    #[param(inline)]
+    pub order: Option<Order>,
     /// Whether to add `summary` to each event. A page then has at most 50 events.
     pub summaries: Option<bool>,
     /// Maximum number of results per page, 1 to 500. Default: 100.
@@ -95,8 +105,10 @@ pub struct LiveEventQuery {
     /// Only events of this source.
     pub source: Option<String>,
     /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A bare
-    /// value, such as `cus_123`, matches in any field.
+    /// value, such as `cus_123` or `müller`, matches as whole words in any field.
     pub q: Option<String>,
+    /// Whether a bare value must be the whole value of a field. Default: false.
+    pub whole_values: Option<bool>,
     /// Only events of this type, or of types such as `invoice.*,charge.failed`.
     #[serde(rename = "type")]
     pub event_type: Option<String>,

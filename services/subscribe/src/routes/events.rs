@@ -62,7 +62,15 @@ pub(super) async fn list(
         .map(|listed| summary(listed, &locations))
         .collect();
     let page = Page { items, next };
-    large_json(&context, &token, &SearchPage { page, hints })
+    large_json(
+        &context,
+        &token,
+        &SearchPage {
+            page,
+            hints,
+            searched_to: None,
+        },
+    )
 }
 
 /// Exports one page of events. Each page is a complete export of its own, and has a

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, Type};
+use utoipa::openapi::schema::{
+    ArrayBuilder, KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type,
+};
 use utoipa::openapi::{Ref, RefOr};
 use utoipa::{PartialSchema, ToSchema};
 
@@ -83,6 +85,9 @@ pub struct SearchPage<T> {
     /// Why the search may have found nothing. Only an empty first page has hints.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hints: Vec<SearchHint>,
+    /// The time up to which the search has looked, if there is a next page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub searched_to: Option<crate::Timestamp>,
 }
 
 impl<T: ToSchema> PartialSchema for SearchPage<T> {
@@ -93,7 +98,17 @@ impl<T: ToSchema> PartialSchema for SearchPage<T> {
                 "Why `q` may have found nothing. Only an empty first page can have hints.",
             ));
 
-        page_schema::<T>().property("hints", hints).into()
+        let searched_to = ObjectBuilder::new()
+            .schema_type(Type::String)
+            .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
+            .description(Some(
+                "The time up to which the search has looked. `next` continues there.",
+            ));
+
+        page_schema::<T>()
+            .property("hints", hints)
+            .property("searched_to", searched_to)
+            .into()
     }
 }
 

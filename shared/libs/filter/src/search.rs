@@ -18,6 +18,7 @@ pub struct EventSearch {
     conditions: Vec<Term>,
     filter: Option<Filter>,
     mistake: Option<String>,
+    whole_values: bool,
 }
 
 /// An event as a search sees it.
@@ -67,6 +68,17 @@ impl EventSearch {
             search.filter = Some(Filter::parse(&json)?);
         }
         Ok(search)
+    }
+
+    /// Sets whether a bare value must be the whole value of a field.
+    pub fn with_whole_values(mut self, whole_values: bool) -> Self {
+        self.whole_values = whole_values;
+        self
+    }
+
+    /// Whether a bare value must be the whole value of a field.
+    pub fn wants_whole_values(&self) -> bool {
+        self.whole_values
     }
 
     /// The short form as it was typed. Empty for a filter in JSON.

@@ -232,6 +232,7 @@ fn query(args: &Args) -> Result<ErasureQuery> {
     Ok(ErasureQuery {
         events,
         q,
+        words: false,
         containing,
         include_partial: args.include_partial,
         sources: args.source.clone(),

@@ -90,6 +90,7 @@ pub(crate) async fn live(
     let LiveEventQuery {
         source,
         q,
+        whole_values,
         event_type,
         provider_id,
         from,
@@ -99,6 +100,7 @@ pub(crate) async fn live(
     let query = SearchQuery {
         source,
         q,
+        whole_values,
         event_type,
         provider_id,
         from,

@@ -148,7 +148,11 @@ pub(crate) async fn list(
         items: items.collect(),
         next,
     };
-    Ok(Json(SearchPage { page, hints }))
+    Ok(Json(SearchPage {
+        page,
+        hints,
+        searched_to: None,
+    }))
 }
 
 /// Suggests event types and fields for the search box.
