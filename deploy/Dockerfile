@@ -8,7 +8,7 @@
 # arm64. PROFILE is Cargo's: `dist`, or `dev`, which compiles faster and runs slower.
 ARG BINARIES=source
 
-FROM docker.io/library/rust:1-bookworm AS source
+FROM docker.io/library/rust:1.100-bookworm AS source
 WORKDIR /src
 COPY . .
 ARG PROFILE=dist

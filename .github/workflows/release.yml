@@ -266,5 +266,5 @@ jobs:
       # Its npm can publish without a token.
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: deploy/npm/publish.sh "$VERSION" target/npm

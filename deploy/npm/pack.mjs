@@ -89,6 +89,6 @@ pack(launcher, {
   description:
     "The command line of hooks, a webhook relay that stores webhooks in PostgreSQL and delivers them with retries",
   bin: { hooksctl: "hooksctl.js" },
-  engines: { node: ">=18" },
+  engines: { node: ">=26" },
   optionalDependencies,
 });

@@ -194,7 +194,7 @@ pub async fn burst(address: SocketAddr, events: usize) {
 /// Decrements the counter. Returns false if it is already zero.
 fn take_one(counter: &AtomicU64) -> bool {
     counter
-        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+        .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
             left.checked_sub(1)
         })
         .is_ok()

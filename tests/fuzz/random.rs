@@ -1,7 +1,7 @@
 //! The random choices of one case. They depend only on the seed and the number of the case.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt as _, SeedableRng};
 
 /// Texts that often cause bugs in parsers.
 const EDGE_CASES: [&[u8]; 26] = [

@@ -8,6 +8,9 @@ runs:
   using: composite
   steps:
     - uses: ./.github/actions/rust
+    - uses: actions/setup-node@v4
+      with:
+        node-version: 26
     # Several steps copy the programs into images of Debian 12, whose glibc is older than Ubuntu's.
     - name: Compile for an older glibc
       shell: bash

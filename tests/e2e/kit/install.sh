@@ -46,6 +46,7 @@ need_browser() {
 # npm_packages [FOLDER]: installs the packages of the lock file in FOLDER, by default those of all tests.
 npm_packages() {
   need node nodejs npm npm
+  [ "$(node -p 'parseInt(process.versions.node)')" -ge 26 ] || { echo "these tests need Node.js 26 or later" >&2; exit 1; }
   locked npm_install "${1:-$e2e}"
 }
 npm_install() (

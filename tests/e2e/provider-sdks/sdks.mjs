@@ -4,7 +4,7 @@ import { ElevenLabsClient } from "@elevenlabs/elevenlabs-js";
 import { validateSignature as validateLineSignature } from "@line/bot-sdk";
 import Mux from "@mux/mux-node";
 import { Paddle } from "@paddle/paddle-node-sdk";
-// Polar's SDK asks for Node.js 22, but its verifier also runs on 20. Earlier versions accept only the older secrets.
+// Earlier versions of Polar's SDK accept only the older secrets.
 import { webhooks as polar } from "@polar-sh/sdk/2026-10";
 import { assertValidRequest as assertValidSanityRequest } from "@sanity/webhook";
 import { verifySignature as verifyVonageSignature } from "@vonage/jwt";

@@ -65,3 +65,9 @@ fn lag() -> Option<std::time::Duration> {
     });
     MILLISECONDS.map(std::time::Duration::from_millis)
 }
+
+/// The cryptography of the tests' TLS clients and servers.
+#[expect(deprecated, reason = "the programs use ring too")]
+pub fn tls_provider() -> std::sync::Arc<rustls::crypto::CryptoProvider> {
+    rustls::crypto::ring::default_provider().into()
+}

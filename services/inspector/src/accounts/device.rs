@@ -18,7 +18,7 @@ use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::{ErrorCode, TokenKind};
 use hooks_inspector_domain::store::audit::{AuditEntry, record};
 use hooks_postgres::{Connection, transaction};
-use rand::Rng;
+use rand::RngExt as _;
 use sha2::{Digest, Sha256};
 use uuid::Uuid;
 

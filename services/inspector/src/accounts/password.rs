@@ -3,9 +3,7 @@
 
 use crate::config::InspectorConfig;
 use crate::http::error::Error;
-use argon2::password_hash::rand_core::OsRng;
-use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
-use argon2::{Algorithm, Argon2, Params, Version};
+use argon2::{Algorithm, Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, Version};
 use hooks_inspector_api::ErrorCode;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -55,8 +53,7 @@ fn argon2() -> Argon2<'static> {
 }
 
 fn hash_blocking(password: &str) -> Option<String> {
-    let salt = SaltString::generate(&mut OsRng);
-    let hash = argon2().hash_password(password.as_bytes(), &salt).ok()?;
+    let hash = argon2().hash_password(password.as_bytes()).ok()?;
     Some(hash.to_string())
 }
 

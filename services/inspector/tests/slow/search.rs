@@ -6,7 +6,7 @@ use hooks_testkit::events::NewEvent;
 use hooks_testkit::until;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -67,9 +67,7 @@ async fn search_for_random_values_agrees_with_a_scan() {
     let values: Vec<Vec<String>> = bodies.iter().map(values).collect();
     for round in 0..hooks_testkit::small_or_full(20, 60) {
         let of_event = values.choose(&mut random).expect("an event");
-        let wanted: Vec<&String> = of_event
-            .choose_multiple(&mut random, 1 + round % 2)
-            .collect();
+        let wanted: Vec<&String> = of_event.sample(&mut random, 1 + round % 2).collect();
         let has_all =
             |event_values: &[String]| wanted.iter().all(|value| event_values.contains(value));
         let expected: Vec<i64> = (1..)

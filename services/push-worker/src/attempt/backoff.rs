@@ -1,7 +1,7 @@
 //! Determines when to retry a delivery, from the schedule, jitter and `Retry-After`.
 
 use hooks_push_api::{DueReason, RetrySchedule};
-use rand::Rng;
+use rand::RngExt as _;
 use std::time::Duration;
 
 /// The longest wait that a receiver can request.

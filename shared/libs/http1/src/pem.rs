@@ -169,7 +169,7 @@ impl PemSettings<'_> {
 pub fn certificate_expiry(pem: &str) -> Option<OffsetDateTime> {
     let since_epoch = CertificateDer::pem_slice_iter(pem.as_bytes())
         .filter_map(|der| x509_cert::Certificate::from_der(&der.ok()?).ok())
-        .map(|certificate| certificate.tbs_certificate.validity.not_after)
+        .map(|certificate| certificate.tbs_certificate().validity().not_after)
         .map(|expiry| expiry.to_unix_duration())
         .min()?;
     Some(OffsetDateTime::UNIX_EPOCH + since_epoch)
@@ -237,8 +237,8 @@ fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
 fn public_key(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
     x509_cert::Certificate::from_der(certificate)
         .ok()?
-        .tbs_certificate
-        .subject_public_key_info
+        .tbs_certificate()
+        .subject_public_key_info()
         .to_der()
         .ok()
 }

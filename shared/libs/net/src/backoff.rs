@@ -1,6 +1,6 @@
 //! Pauses between attempts, which double with each failure.
 
-use rand::Rng;
+use rand::RngExt as _;
 use std::time::Duration;
 
 /// Pauses that double from a first one up to a longest one.

@@ -118,7 +118,8 @@ impl ServerCertVerifier for LenientVerifier {
 
         // rustls cannot parse this certificate, and for TLS 1.2 it has no function that takes a
         // bare key. So extract the key, and repeat the steps that rustls takes for a certificate.
-        let key = signed_content(certificate)?.subject_public_key_info;
+        let content = signed_content(certificate)?;
+        let key = content.subject_public_key_info();
         let key_bytes = key
             .subject_public_key
             .as_bytes()
@@ -154,7 +155,7 @@ impl ServerCertVerifier for LenientVerifier {
         }
 
         let key = signed_content(certificate)?
-            .subject_public_key_info
+            .subject_public_key_info()
             .to_der()
             .map_err(bad_encoding)?;
         verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
@@ -170,7 +171,8 @@ impl ServerCertVerifier for LenientVerifier {
 fn signed_content(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
     Ok(Certificate::from_der(certificate)
         .map_err(bad_encoding)?
-        .tbs_certificate)
+        .tbs_certificate()
+        .clone())
 }
 
 fn bad_encoding(_: der::Error) -> CertificateError {
@@ -178,7 +180,7 @@ fn bad_encoding(_: der::Error) -> CertificateError {
 }
 
 fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), CertificateError> {
-    let validity = signed_content(certificate)?.validity;
+    let validity = *signed_content(certificate)?.validity();
     if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
         return Err(CertificateError::NotValidYet);
     }
@@ -189,6 +191,10 @@ fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), Ce
 }
 
 /// The rustls crypto provider for all TLS connections.
+#[expect(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but also verifies our signatures, and builds with any C compiler"
+)]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

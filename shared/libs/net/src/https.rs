@@ -16,7 +16,8 @@ pub fn has_own_authorities() -> bool {
 /// [`client_builder`] does this itself.
 pub fn install_tls_provider() {
     // This fails only if a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ =
+        std::sync::Arc::unwrap_or_clone(crate::certificate_verifier::provider()).install_default();
 }
 
 /// Starts to build a client that honours `SSL_CERT_FILE` and `SSL_CERT_DIR`.

@@ -23,7 +23,7 @@ pub fn config(
     trust: Trust,
     root_cert: Option<PathBuf>,
 ) -> Result<rustls::ClientConfig, FieldError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = hooks_net::certificate_verifier::provider();
     let builder = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;

@@ -3,11 +3,12 @@
 use parking_lot::{Mutex, MutexGuard};
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
+use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 /// Rows of a terminal's screen. Tests print less than that, so nothing scrolls away.
-const ROWS: u16 = 500;
+const ROWS: NonZeroU16 = NonZeroU16::new(500).unwrap();
 
 /// The stream from which output comes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,6 +63,7 @@ impl Capture {
 
     /// Shows on a screen what is written to a terminal, until the process ends.
     pub fn watch(&self, terminal: File, columns: u16) -> JoinHandle<()> {
+        let columns = NonZeroU16::new(columns).expect("a terminal has columns");
         self.lines().screen = Some(vt100::Parser::new(ROWS, columns, 0));
 
         let capture = self.clone();

@@ -9,7 +9,7 @@ pub fn is_running(pid: u32) -> bool {
 
 /// The ids of a process's children, without its threads.
 pub(super) fn children(pid: u32) -> Vec<u32> {
-    let mut system = System::new();
+    let mut system = System::new().expect("sysinfo supports this system");
     system.refresh_processes_specifics(ProcessesToUpdate::All, false, basics());
 
     let parent = Some(Pid::from_u32(pid));
@@ -53,7 +53,7 @@ fn basics() -> ProcessRefreshKind {
 /// Reads one fact, which `kind` must select. Returns `None` if the process has ended.
 fn read<T>(pid: u32, kind: ProcessRefreshKind, fact: impl FnOnce(&Process) -> T) -> Option<T> {
     let pid = Pid::from_u32(pid);
-    let mut system = System::new();
+    let mut system = System::new().expect("sysinfo supports this system");
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, kind);
 
     let process = system.process(pid)?;

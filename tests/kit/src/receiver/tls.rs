@@ -92,7 +92,7 @@ impl Certificate {
     }
 
     pub(super) fn acceptor(&self) -> TlsAcceptor {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crate::tls_provider();
         let key = PrivatePkcs8KeyDer::from(self.key.serialize_der());
 
         let config = rustls::ServerConfig::builder_with_provider(provider)
@@ -109,8 +109,5 @@ fn verifier(clients: &[&Certificate]) -> ClientCertVerifierBuilder {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(clients.iter().map(|client| client.der()));
 
-    WebPkiClientVerifier::builder_with_provider(
-        roots.into(),
-        rustls::crypto::ring::default_provider().into(),
-    )
+    WebPkiClientVerifier::builder_with_provider(roots.into(), crate::tls_provider())
 }

@@ -223,7 +223,7 @@ async fn only_clients_that_trust_the_certificate_can_connect() {
 }
 
 fn client_config(trusted: rustls::RootCertStore) -> rustls::ClientConfig {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = hooks_testkit::tls_provider();
     rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring knows the default versions")

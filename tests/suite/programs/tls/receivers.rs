@@ -217,7 +217,7 @@ async fn listed_certificate_with_another_key_is_rejected() {
             ("v1.crt", "good.key", forged),
             ("good.crt", "v1.key", forged),
         ] {
-            let provider = rustls::crypto::ring::default_provider();
+            let provider = hooks_testkit::tls_provider();
             let key = PrivateKeyDer::from_pem_file(setup.files.path(key)).expect("a key");
             let chain = vec![
                 CertificateDer::from_pem_file(setup.files.path(certificate))
@@ -231,7 +231,7 @@ async fn listed_certificate_with_another_key_is_rejected() {
                     .expect("supported"),
             );
 
-            let config = rustls::ServerConfig::builder_with_provider(provider.into())
+            let config = rustls::ServerConfig::builder_with_provider(provider)
                 .with_protocol_versions(&[version])
                 .expect("supported")
                 .with_no_client_auth()

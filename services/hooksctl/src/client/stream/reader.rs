@@ -12,7 +12,7 @@ use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_push_api::settings::StartPosition;
 use hooks_subscribe_api::{Comment, ListQuery, MissedEvents};
-use rand::Rng;
+use rand::RngExt as _;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

@@ -63,7 +63,7 @@ pub async fn show(
     schedule: &RetrySchedule,
     schemes: &Schemes,
 ) -> Result<DeliveryDetail, OperatorError> {
-    let detail = show_all(db, &[id.to_owned()], schedule, Some(schemes))
+    let detail = show_all(db, std::slice::from_ref(id), schedule, Some(schemes))
         .await?
         .pop();
     detail.ok_or_else(|| OperatorError::NoDelivery(id.to_owned()))

@@ -12,7 +12,7 @@ use crate::http::error::Error;
 use futures_util::FutureExt as _;
 use hooks_filter::Json;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

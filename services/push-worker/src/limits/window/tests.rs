@@ -6,7 +6,7 @@ use super::*;
 use crate::work::window::START_SIZE;
 use hooks_push_api::WindowReason;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt as _, SeedableRng};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 

@@ -106,7 +106,7 @@ impl TrustedRoot {
         parse_with_extension(&issuer.der(), INTERMEDIATE_EXTENSION)?;
 
         let leaf = parse_with_extension(&chain.leaf, LEAF_EXTENSION)?;
-        let key = leaf.subject_public_key_info.subject_public_key;
+        let key = &leaf.subject_public_key_info().subject_public_key;
         Ok(SigningKey(key.raw_bytes().to_vec()))
     }
 }
@@ -125,13 +125,13 @@ fn parse_with_extension(
     id: ObjectIdentifier,
 ) -> Result<x509_cert::TbsCertificate, ChainError> {
     let certificate = x509_cert::Certificate::from_der(der).map_err(|_| ChainError::Untrusted)?;
-    let content = certificate.tbs_certificate;
+    let content = certificate.tbs_certificate();
 
-    let mut extensions = content.extensions.iter().flatten();
+    let mut extensions = content.extensions().into_iter().flatten();
     if !extensions.any(|extension| extension.extn_id == id) {
         return Err(ChainError::MissingAppStoreExtension);
     }
-    Ok(content)
+    Ok(content.clone())
 }
 
 #[cfg(test)]

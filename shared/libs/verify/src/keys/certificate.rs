@@ -39,16 +39,16 @@ impl Certificate {
         let parsed =
             x509_cert::Certificate::from_der(&der).map_err(|_| CertificateError::NotX509)?;
 
-        let body = parsed.tbs_certificate;
+        let body = parsed.tbs_certificate();
         let time = |at: x509_cert::time::Time| OffsetDateTime::UNIX_EPOCH + at.to_unix_duration();
         Ok(Self {
             key: body
-                .subject_public_key_info
+                .subject_public_key_info()
                 .subject_public_key
                 .raw_bytes()
                 .to_vec(),
-            not_before: time(body.validity.not_before),
-            not_after: time(body.validity.not_after),
+            not_before: time(body.validity().not_before),
+            not_after: time(body.validity().not_after),
         })
     }
 
