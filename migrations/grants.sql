@@ -213,6 +213,7 @@ grant select, insert, delete on hooks_relay.oidc_requests to PREFIX_inspector;
 grant select, update (required_issuer) on hooks_relay.oidc_policy to PREFIX_inspector;
 grant select on hooks_relay.unverified_users to PREFIX_inspector;
 grant select, insert, update (terms), delete on hooks_relay.search_terms to PREFIX_inspector;
+grant select, insert, delete on hooks_relay.search_words to PREFIX_inspector;
 grant select, insert on hooks_relay.samples, hooks_relay.first_visit to PREFIX_inspector;
 
 -- The read-only role for reports. It gets no column that can contain a credential or a payload.

@@ -60,7 +60,7 @@ revoke execute on function hooks_relay.clear_erased_dedupe_keys from public;
 -- Erases the content of events, and the responses and error messages of their deliveries, which may
 -- quote that content. The arrays have one element per event. Returns how many events it erased, not
 -- counting missing or already erased events, and how many deliveries it cancelled. The inspector
--- removes the events from the search index in the same transaction.
+-- removes the events from `search_terms` in the same transaction, and holds the indexer's lock.
 --
 -- Locks `erasure_revision`, cursors, deliveries, the events and `forward_results`, in that order.
 create or replace function hooks_relay.erase_events(
@@ -194,6 +194,22 @@ begin
             order by coalesce(delivery.claim_expires_at, delivery.next_attempt_at)
             limit 1
         ) is null;
+
+    -- A word can be computed from its hash, so the blocks of these events lose their words, and are
+    -- marked for indexing again. Doing it here covers the inspectors of every release.
+    with deleted as (
+        delete from hooks_relay.search_words words
+        using (
+            select distinct source, sequence | 1023 as last
+            from unnest(source_names, sequences) as requested (source, sequence)
+        ) block
+        where words.source = block.source
+            and words.slice = any(array(select generate_series(-1, 63)::smallint))
+            and words.last_sequence between block.last - 1023 and block.last
+        returning block.source, block.last)
+    insert into hooks_relay.search_words (source, slice, last_sequence, terms)
+    select distinct deleted.source, -2, deleted.last, ''::bytea from deleted
+    on conflict do nothing;
 
     -- Nobody can send an erased event, so it no longer waits for a decision.
     delete from hooks_relay.unreadable_events unreadable

@@ -43,3 +43,33 @@ create or replace function hooks_relay.needed_events(
             select state <> 'deleted' from hooks_relay.subscription_cursors
             where subscription_id = unreadable.subscription_id)
 $$;
+
+-- When a source's day is forgotten, deletes the blocks of `search_words` that lie between its
+-- remaining days. As a trigger, it covers the maintenance of every release.
+create or replace function hooks_relay.forget_words()
+    returns trigger
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    delete from hooks_relay.search_words
+    where source = old.source
+        and slice = any(array(select generate_series(-2, 63)::smallint))
+        -- A row covers a block of 1,024 sequences, so it can reach back into an earlier day.
+        and last_sequence > coalesce((
+            select last_sequence | 1023 from hooks_relay.event_days
+            where source = old.source and day < old.day
+            order by day desc
+            limit 1), 0)
+        and last_sequence < (
+            select first_sequence from hooks_relay.event_days
+            where source = old.source and day > old.day
+            order by day
+            limit 1);
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.forget_words from public;
+
+create or replace trigger forget_words
+after delete on hooks_relay.event_days
+for each row
+execute function hooks_relay.forget_words();

@@ -77,6 +77,7 @@ impl ContentConditions {
             ids: &[&event.event_id, event.provider_or_event_id()],
             document: &document,
             is_credential: &|name| fields.contains(name),
+            has_credential_in_body: locations.has_credential_in_body(),
         })
     }
 }

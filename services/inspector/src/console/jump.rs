@@ -185,7 +185,7 @@ async fn by_id(
 ) -> Result<Vec<ListPosition>, Error> {
     let visible = context.caller.visible_sources();
     let filter = EventFilter {
-        search: Search::default().with_word(id),
+        search: Search::default().with_key(id),
         schemes: context.state.schemes.clone(),
         limit: MAX_RESULTS,
         ..EventFilter::default()

@@ -30,6 +30,10 @@ pub(crate) async fn plan(
         return Err(Error::invalid("include_partial: needs `containing`"));
     }
 
+    if query.words && query.q.is_none() {
+        return Err(Error::invalid("words: needs `q`"));
+    }
+
     let db = context.connection().await?;
     if let Some(day) = store::returning_day(&db, query.from, query.until).await? {
         let message = format!(
@@ -87,6 +91,7 @@ async fn plan_by_search(
 ) -> Result<ErasurePlan, Error> {
     let ErasureQuery {
         q,
+        words,
         sources,
         from,
         until,
@@ -96,6 +101,7 @@ async fn plan_by_search(
 
     let search_query = SearchQuery {
         q,
+        whole_values: Some(!words),
         from,
         until,
         limit: Some(MAX_PAGE_SIZE),
@@ -105,6 +111,7 @@ async fn plan_by_search(
     if filter.search.is_empty() {
         return Err(Error::invalid("q: must have at least one condition"));
     }
+    filter.without_deliveries = true;
     filter.below = parse_cursor_key(paging::decode(cursor.as_deref())?)?;
 
     let heads = chosen_heads(context, db, &sources).await?;

@@ -1,5 +1,6 @@
 //! Searches for a text in the rejected requests, and then in every stored event, source by source
-//! and oldest first. The search index can't help, because it only knows whole values.
+//! and oldest first. The search index can't help, because it knows neither parts of words
+//! nor credentials.
 
 use super::needle::{Found, Needle, Request};
 use super::store::{self, EventContent, RejectedContent};

@@ -2,14 +2,16 @@
 //! bulk action (ADR 66), so a repeated request gets the same batch and queues nothing twice.
 
 use super::search::Search;
-use super::{EventFilter, SCAN_TIME};
-use crate::event_log::store::events::{self, EventRow, SearchHit};
+use super::selection::SCAN_TIME;
+use super::{EventFilter, list};
+use crate::event_log::store::events::{self, SearchHit};
+use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
 use crate::push::api::bulk::{deadline, stored_id};
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
-use hooks_core::db::event_days::day_after;
 use hooks_core::event::decode_headers;
+use hooks_core::timing::day::Day;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
@@ -23,8 +25,9 @@ use hooks_inspector_domain::push::batch_replay::{
 use hooks_inspector_domain::push::bulk_action::{self, ActionKey};
 use hooks_inspector_domain::push::listener_replay::require_replayable;
 use hooks_inspector_domain::push::recipients::{ExaminedEvent, Recipient};
-use hooks_postgres::{Connection, StoreError};
+use hooks_postgres::Connection;
 use hooks_server::body_memory;
+use hooks_subscribe_api::Order;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::HashMap;
@@ -344,7 +347,8 @@ fn check(context: &RequestContext, request: &BulkReplay) -> Result<(), Error> {
 }
 
 fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventFilter, Error> {
-    let search = Search::from_parameters(request.q.as_deref(), request.event_type.as_deref())?;
+    let search = Search::from_parameters(request.q.as_deref(), request.event_type.as_deref())?
+        .with_whole_values(!request.words);
     if search.tests_body() && context.caller.visible_sources().covers(&request.source) {
         context.check_reads_bodies(&request.source)?;
     }
@@ -355,6 +359,8 @@ fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventF
         reads_credentials: context.caller.reads_credentials(),
         subscription: request.subscription.clone(),
         state: request.state,
+        order: Some(Order::OldestFirst),
+        without_deliveries: true,
         ..EventFilter::default()
     })
 }
@@ -417,28 +423,6 @@ fn unread_ranges(request: &BulkReplay, cursor: &ReplayCursor) -> Vec<RangeInclus
     ranges
 }
 
-/// Takes ranges from the start of `unread` until they cover at least `limit` sequences, but nothing
-/// after the sequence `day_last`.
-fn batch_ranges(
-    unread: &[RangeInclusive<i64>],
-    day_last: i64,
-    limit: i64,
-) -> Vec<RangeInclusive<i64>> {
-    let mut ranges = Vec::new();
-    let mut sequences = 0;
-    for range in unread {
-        let first = *range.start();
-        let last = day_last.min(*range.end());
-        if first > last || sequences >= limit {
-            break;
-        }
-
-        ranges.push(first..=last);
-        sequences += last - first + 1;
-    }
-    ranges
-}
-
 /// Finds a subscription that is not ready for another batch.
 ///
 /// A claim prefers due deliveries to new events. So the events that arrive during a batch must be
@@ -467,7 +451,8 @@ async fn find_busy(
 
 /// The selected events of one batch, oldest first.
 struct Scan {
-    events: Vec<SelectedEvent>,
+    /// Each event as a candidate for each recipient, in the order of the recipients.
+    events: Vec<Vec<ExaminedEvent>>,
     /// The last sequence that the batch covers.
     last: i64,
 }
@@ -477,19 +462,13 @@ impl Scan {
     fn candidates_of(&self, recipient_index: usize) -> Vec<ExaminedEvent> {
         self.events
             .iter()
-            .map(|event| event.candidates[recipient_index])
+            .map(|candidates| candidates[recipient_index])
             .collect()
     }
 }
 
-struct SelectedEvent {
-    row: EventRow,
-    /// The event as a candidate for each recipient, in the order of the recipients.
-    candidates: Vec<ExaminedEvent>,
-}
-
-/// Reads one batch from the start of `unread`, which must not be empty. A batch never spans more
-/// than one day of the event log.
+/// Reads one batch from the start of `unread`, which must not be empty. The events of a batch are
+/// all of one day.
 async fn read(
     db: &Connection,
     filter: &EventFilter,
@@ -497,78 +476,66 @@ async fn read(
     source: &str,
     unread: &[RangeInclusive<i64>],
 ) -> Result<Scan, Error> {
-    let span = day_after(db, source, unread[0].start() - 1).await;
-    let Some(span) = span.map_err(StoreError::from)? else {
-        return Ok(Scan {
-            events: Vec::new(),
-            last: *unread[unread.len() - 1].end(),
-        });
+    let sequences = unread.iter().cloned().collect();
+    let filter = EventFilter {
+        sequences: Some(HashMap::from([(source.to_owned(), sequences)])),
+        limit: (BATCH_DELIVERIES / recipients.len()).clamp(1, BATCH_EVENTS),
+        ..filter.clone()
+    };
+    let page = list(db, &VisibleSources::Only(vec![source.to_owned()]), &filter).await?;
+
+    let mut last = match page.next {
+        None => *unread[unread.len() - 1].end(),
+        Some(end) if end.source == source => end.sequence,
+        // The page has ended between two days.
+        Some(end) => {
+            let midnight = Day::containing(end.at).end();
+            let last = events::last_before(db, source, Some(midnight)).await?;
+            last.unwrap_or_default()
+        }
     };
 
-    let day_last = span.last_sequence.unwrap_or(i64::MAX);
-    let limit = (BATCH_DELIVERIES / recipients.len()).clamp(1, BATCH_EVENTS) as i64;
-    let ranges = batch_ranges(unread, day_last, limit);
+    let selected: Vec<_> = page.rows.into_iter().map(|(row, _)| row).collect();
+    let day = |row: &events::EventRow| Day::containing(row.received_at);
+    let mut days = selected.chunk_by(|row, next| day(row) == day(next));
+    let mut rows = days.next().unwrap_or_default();
 
-    let has_filter_or_key = recipients.iter().any(Recipient::reads_events);
-    let with_content = has_filter_or_key || filter.search.needs_event();
-    let _permit = if with_content {
-        Some(body_memory::large_body_permit().await)
-    } else {
-        None
-    };
-
-    let hits = events::oldest(db, span.day, source, &ranges, limit, with_content).await?;
-
-    // If the limit on rows or on bytes has cut the result, the batch ends with its last event.
-    let last = match hits.last() {
-        Some(hit) if hit.found == limit || hit.found > hits.len() as i64 => hit.row.sequence,
-        _ => ranges.last().map_or(day_last, |range| *range.end()),
-    };
+    let with_bodies = recipients.iter().any(Recipient::reads_events);
+    let mut _permit = None;
+    if with_bodies {
+        _permit = Some(body_memory::large_body_permit().await);
+        rows = events::within_memory_limit(rows);
+    }
+    if let Some(next) = selected.get(rows.len()) {
+        last = next.sequence - 1;
+    }
+    let hits = events::contents(db, rows, with_bodies).await?;
 
     // Parsing large bodies takes a while, which must not delay other requests.
-    let task = tokio::task::spawn_blocking({
-        let filter = filter.clone();
-        let recipients = recipients.to_vec();
-        move || select(&filter, &recipients, &hits, last)
-    });
-    let mut scan = task.await.map_err(|_| Error::Internal)?;
-
-    if filter.needs_deliveries() {
-        let rows: Vec<_> = scan.events.iter().map(|event| event.row.clone()).collect();
-        let mut states =
-            events::delivery_summaries(db, &rows, filter.subscription.as_ref()).await?;
-        scan.events.retain(|event| {
-            let state = states.remove(&(source.to_owned(), event.row.sequence));
-            filter.matches_deliveries(&state.unwrap_or_default())
-        });
-    }
-    Ok(scan)
+    let recipients = recipients.to_vec();
+    let task = tokio::task::spawn_blocking(move || examine(&recipients, &hits, last));
+    task.await.map_err(|_| Error::Internal)
 }
 
-/// Applies the search, and the recipients' filters and ordering keys. If time runs out, the batch
-/// ends early, before `last`.
-fn select(filter: &EventFilter, recipients: &[Recipient], hits: &[SearchHit], last: i64) -> Scan {
+/// Applies the recipients' filters and ordering keys. If time runs out, the batch ends early,
+/// before `last`.
+fn examine(recipients: &[Recipient], hits: &[SearchHit], last: i64) -> Scan {
     let started_at = Instant::now();
     let mut events = Vec::new();
 
     for hit in hits {
+        let row = &hit.row;
         let headers = decode_headers(&hit.headers);
-        let parts = hit.filter_input(&headers);
-        if filter.matches(&hit.row, &parts) {
-            let document = Document::event(&parts);
-            let candidates = recipients.iter().map(|recipient| {
-                recipient.examine(hit.row.sequence, hit.row.received_at, &document)
-            });
-            events.push(SelectedEvent {
-                row: hit.row.clone(),
-                candidates: candidates.collect(),
-            });
-        }
+        let document = Document::event(&hit.filter_input(&headers));
+        let candidates = recipients
+            .iter()
+            .map(|recipient| recipient.examine(row.sequence, row.received_at, &document));
+        events.push(candidates.collect());
 
         if started_at.elapsed() > SCAN_TIME {
             return Scan {
                 events,
-                last: hit.row.sequence,
+                last: row.sequence,
             };
         }
     }

@@ -7,8 +7,9 @@
 //! deliveries and then filters them.
 
 use super::api::{cursor_key, parse_cursor_key};
-use super::{EventFilter, list, search_among};
-use crate::event_log::store::events::ListPosition;
+use super::selection::Sequences;
+use super::{EventFilter, list};
+use crate::event_log::store::events::{ListPosition, SequenceRange};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::paging;
@@ -18,7 +19,7 @@ use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
 use serde::{Deserialize, Serialize};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 /// One event for one subscription.
 #[derive(Debug, Clone)]
@@ -84,15 +85,24 @@ impl UndeliveredEntries {
             return Ok(self);
         }
 
-        let mut events: Vec<_> = self.items.iter().map(|entry| entry.event.clone()).collect();
-        events.dedup();
-        let matches = search_among(db, filter, &events).await?;
+        let events = self.items.iter().map(|entry| &entry.event);
+        let ranges = events.map(|at| SequenceRange::new(&at.source, at.sequence..=at.sequence));
+        let filter = EventFilter {
+            search: filter.search.clone(),
+            schemes: filter.schemes.clone(),
+            reads_credentials: filter.reads_credentials,
+            sequences: Some(Sequences::by_source(ranges)),
+            without_deliveries: true,
+            limit: filter.limit + 1,
+            ..EventFilter::default()
+        };
+        // The entries are all of sources that the caller may see.
+        let page = list(db, &VisibleSources::All, &filter).await?;
 
-        self.items.retain(|entry| {
-            let key = (entry.event.source.clone(), entry.event.sequence);
-            matches.events.contains(&key)
-        });
-        Ok(Self::new(self.items, matches.end.or(self.end)))
+        let matches: Vec<_> = page.rows.iter().map(|(row, _)| row.position()).collect();
+        self.items
+            .retain(|entry| matches.binary_search(&entry.event).is_ok());
+        Ok(Self::new(self.items, page.next.or(self.end)))
     }
 }
 
@@ -208,17 +218,15 @@ impl<'a> UndeliveredScope<'a> {
     /// Reads about `limit` entries of the backlogs, starting at the filter's position. This applies
     /// the search, but not the subscriptions' own filters.
     pub async fn backlog(self, db: &Connection, limit: usize) -> Result<UndeliveredEntries, Error> {
-        let mut after: HashMap<String, i64> = HashMap::new();
-        for subscription in self.lagging() {
-            let lowest = after.entry(subscription.source.clone()).or_insert(i64::MAX);
-            *lowest = subscription.cursor.min(*lowest);
-        }
-        if after.is_empty() {
+        let sequences = Sequences::by_source(self.lagging().map(|subscription| {
+            SequenceRange::new(&subscription.source, subscription.cursor + 1..=i64::MAX)
+        }));
+        if sequences.is_empty() {
             return Ok(UndeliveredEntries::default());
         }
 
         let filter = EventFilter {
-            after: Some(after),
+            sequences: Some(sequences),
             without_system: false,
             subscription: None,
             state: None,

@@ -140,7 +140,9 @@ pub(super) async fn fold_newest<T: Send + 'static>(
 ) -> Result<T, Error> {
     let db = context.connection().await?;
     let first_day = OffsetDateTime::UNIX_EPOCH.date();
-    let days = days::days(&db, &[source.to_owned()], first_day, Date::MAX).await?;
+    let all = events::SequenceRange::new(source, 1..=i64::MAX);
+    let oldest_first = false;
+    let days = days::days(&db, &[all], first_day..=Date::MAX, oldest_first).await?;
 
     let mut count = 0;
     let mut bytes = 0;

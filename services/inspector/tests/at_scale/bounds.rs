@@ -19,10 +19,11 @@ const MAX_FOR_SCATTERED_COUNT: i64 = 6_000;
 /// Statements that may read more, and what their cost depends on. None depends on the length of the
 /// log or of the delivery history.
 const HIGHER_LIMITS: &[(&str, i64)] = &[
-    // Sources times rows per page, plus a binary search in each source.
-    ("events::LIST", 7_000),
-    // Sources times 200 candidates.
-    ("events::SEARCH", 16_000),
+    // A batch of 200 candidates, or a page of 500 events, which may each lie in another page.
+    ("events::LIST", 2_500),
+    ("events::CONTENTS", 2_500),
+    // Up to 10,001 deliveries that are failed or open, which may each lie in another page.
+    ("events::IN_STATES", 4_000),
     // Events per page times subscriptions of their source, and the last attempt of one of them.
     ("events::DELIVERY_SUMMARIES", 6_000),
     // A batch of 500 events: a few index look-ups for each.
@@ -88,8 +89,12 @@ const NOT_WALKED: &[&str] = &[
     "events::AFTER",
     "index::PAGE",
     "index::PIECE_BYTES",
+    "index::WORD_PIECE_BYTES",
+    "index::WORDS_OF_BLOCK",
     // The indexer deletes one range of the primary key.
     "index::TAKE_PIECES",
+    "index::TAKE_WORD_PIECES",
+    "index::FINISH_BLOCK",
     // Used only with ordering keys. It reads one delivery by its id.
     "status::KEYED_DELIVERY",
     // Used only for erased events. slow/plans.rs checks its plan.
@@ -110,12 +115,15 @@ const NOT_WALKED: &[&str] = &[
 /// Whether a table grows with the log or with the delivery history.
 fn is_big(table: &str) -> bool {
     table.starts_with("events_2")
-        || matches!(table, "search_terms" | "deliveries" | "attempts" | "audit")
+        || matches!(
+            table,
+            "search_terms" | "search_words" | "deliveries" | "attempts" | "audit"
+        )
 }
 
 /// Whether a statement reads or updates such a table, however its lines are wrapped.
 fn uses_big_table(sql: &str) -> bool {
-    let tables = "events|search_terms|deliveries|deliveries_with_cause|attempts|audit";
+    let tables = "events|search_terms|search_words|deliveries|deliveries_with_cause|attempts|audit";
     let pattern = format!(r"(from|join|update)\s+hooks_relay\.({tables})\s");
     Regex::new(&pattern).expect("a pattern").is_match(sql)
 }

@@ -6,7 +6,7 @@ use hooks_core::secrets::sealed::{Keyring, SecretLocation};
 use hooks_filter::EventParts;
 use hooks_inspector::events::search::postings::{Postings, block_end};
 use hooks_inspector::events::search::{self, Search};
-use hooks_inspector::events::{self};
+use hooks_inspector::events::store::index::{self, Table};
 use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions};
@@ -122,9 +122,8 @@ pub async fn store_signing_secrets(db: &TestDb) {
 }
 
 /// The first index term of a search.
-fn term(text: &str) -> search::Term {
-    let search = Search::parse(text).expect(text);
-    [search.terms(), search.body_terms()].concat()[0]
+fn term(search: &Search) -> search::Term {
+    search.clauses()[0].terms[0]
 }
 
 /// Creates the search index of the events in `log.sql`.
@@ -144,7 +143,13 @@ async fn index(db: &TestDb) {
             headers: &headers,
             body,
         };
-        search::event_terms(&[], &event, true, &hooks_verify::Locations::default())
+        search::event_terms(
+            &Table::ALL,
+            &[],
+            &event,
+            true,
+            &hooks_verify::Locations::default(),
+        )
     });
 
     for row in db
@@ -153,24 +158,28 @@ async fn index(db: &TestDb) {
     {
         let source: String = row.get(0);
         let events: i64 = row.get(1);
-        let mut postings = Postings::default();
+        let [mut values, mut words] = [Postings::default(), Postings::default()];
         for n in 1..=events {
-            postings.add(n, &common[n as usize % KINDS.len()]);
+            let common = &common[n as usize % KINDS.len()];
+            values.add(n, &common[0]);
+            words.add(n, &common[1]);
+
             let id = format!("evt-{source}-{n}");
-            let delivery = Search::default().with_word(&format!("d-{source}-{n}"));
-            postings.add(
-                n,
-                &[
-                    term(&format!("data.id={id}")),
-                    term(&id),
-                    delivery.terms()[0],
-                ],
-            );
+            let bare = Search::parse(&id).expect("a search");
+            words.add(n, &[term(&bare)]);
+            let searches = [
+                Search::parse(&format!("data.id={id}")).expect("a search"),
+                bare.with_whole_values(true),
+                Search::default().with_key(&format!("d-{source}-{n}")),
+            ];
+            values.add(n, &searches.each_ref().map(term));
 
             if n == block_end(n) || n == events {
-                events::store::index::add(&session, &source, n, std::mem::take(&mut postings))
-                    .await
-                    .expect("indexed");
+                for (table, postings) in Table::ALL.into_iter().zip([&mut values, &mut words]) {
+                    index::add(&session, table, &source, n, std::mem::take(postings))
+                        .await
+                        .expect("indexed");
+                }
             }
         }
     }

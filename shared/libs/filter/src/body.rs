@@ -21,6 +21,7 @@ const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
 const MAX_ENCODINGS: usize = 2;
 /// The maximum number of fields in a form. A parsed field needs much more memory than its text.
 const MAX_FIELDS: usize = 10_000;
+const URL_ENCODED_FORM: &str = "application/x-www-form-urlencoded";
 /// The field of a form in which GitHub and Slack send JSON.
 const JSON_FIELD: &str = "payload";
 /// The size of the Brotli decoder's input buffer, as in that crate's examples.
@@ -190,6 +191,11 @@ impl BodyFormat {
         self.media_type() == "multipart/form-data"
     }
 
+    /// Whether the content type names a form of either kind.
+    pub(crate) fn is_form(&self) -> bool {
+        self.is_multipart() || self.media_type() == URL_ENCODED_FORM
+    }
+
     /// The content type in lower case, without parameters.
     pub fn media_type(&self) -> String {
         self.content_type
@@ -263,7 +269,7 @@ impl BodyFormat {
             return Ok(Some(BodyContent::Json(json)));
         }
 
-        if media_type == "application/x-www-form-urlencoded" {
+        if media_type == URL_ENCODED_FORM {
             let fields = self.form(&text).ok_or(UnreadableBody::BrokenForm)?;
             return Ok(Some(BodyContent::Form(fields)));
         }

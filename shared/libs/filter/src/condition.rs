@@ -126,7 +126,7 @@ impl Condition {
     /// Whether a missing member meets this condition.
     ///
     /// Only `$exist: false` allows that, so `{a: {$not: 1}}` requires an `a`.
-    fn matches_missing(&self) -> bool {
+    pub fn matches_missing(&self) -> bool {
         match self {
             Self::Exists(exists) => !exists,
             Self::All(conditions) => {

@@ -116,32 +116,35 @@ impl Document {
         has_finished && is_complete
     }
 
-    /// Visits the values that a bare value in a search, such as `cus_123`, can match: the event's
-    /// types, the values of its headers and query parameters, and every scalar in its body. Stops
-    /// when `visit` returns false.
-    ///
-    /// `is_credential` gets the name of each body field. If it returns true, the field and its
-    /// contents are skipped. If it returns true for the empty name, the whole body is skipped.
-    pub fn each_bare_value(
-        &self,
-        is_credential: &dyn Fn(&str) -> bool,
-        visit: &mut dyn FnMut(&str) -> bool,
-    ) {
-        for name in ["type", "headers", "query"] {
+    /// Visits the event's types, and the values of its headers and query parameters. Stops, and
+    /// returns false, when `visit` returns false.
+    pub(crate) fn each_value_outside_body(&self, visit: &mut dyn FnMut(&str) -> bool) -> bool {
+        ["type", "headers", "query"].into_iter().all(|name| {
             let Some(Value::Json(node)) = self.root().member(name) else {
-                continue;
+                return true;
             };
-            let should_continue = node.each_scalar(&|_| false, visit);
-            if !should_continue {
-                return;
-            }
-        }
+            node.each_scalar(&|_| false, visit)
+        })
+    }
 
-        if !is_credential("")
-            && let Some(Value::Json(body)) = self.root().member("body")
-        {
-            body.each_scalar(is_credential, visit);
+    /// The body as filters see it. None if it is empty or unreadable.
+    pub(crate) fn body(&self) -> Option<Node<'_>> {
+        match self.root().member("body")? {
+            Value::Json(body) => Some(body),
+            Value::Event(_) => None,
         }
+    }
+
+    /// The decompressed body in UTF-8, without parsing it. None if it can't be decompressed, or if
+    /// it may be a form, whose values have a further encoding.
+    pub(crate) fn body_text(&self) -> Option<Bytes> {
+        let DocumentContent::Event(root) = &self.0 else {
+            return None;
+        };
+        if root.format.is_form() {
+            return None;
+        }
+        Some(root.format.text(root.decompressed().as_ref().ok()?))
     }
 
     /// Why the body cannot be read. None if it can, or if no filter has needed it yet.

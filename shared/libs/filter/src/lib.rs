@@ -12,6 +12,7 @@ mod index;
 mod json;
 mod negation;
 mod number;
+mod required;
 mod scalar;
 mod search;
 mod setting;
@@ -27,7 +28,10 @@ pub use filter::{Decision, Exclusion, Filter};
 pub use hints::{Hint, RecentEvents, SampleEvent};
 pub use index::DocumentIndex;
 pub use json::{Json, MAX_PATH_BYTES, Node};
-pub use search::{EventSearch, SearchableEvent, fold_case};
+pub use required::{RequiredContent, RequiredField, Requirement};
+pub use search::{
+    EventSearch, Folding, SearchableEvent, fold_case, is_in_word, is_mark, unspaced_script,
+};
 pub use setting::{check_setting, setting};
 pub use short::{FieldTest, Operator, ShortForm, SyntaxError, Term, TermValue, write_value};
 

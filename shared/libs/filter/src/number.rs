@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::fmt;
 
 /// A number in the form `sign * 0.DIGITS * 10^magnitude`, where the first digit is not zero.
 #[derive(Debug, Clone)]
@@ -71,6 +72,15 @@ impl<'a> Number<'a> {
 
     fn digits(&self) -> impl Iterator<Item = &u8> {
         self.digits.iter().filter(|byte| **byte != b'.')
+    }
+}
+
+/// Writes the number in its normal form, such as `-0.1250e2` for -12.5.
+impl fmt::Display for Number<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.sign < 0 { "-" } else { "" };
+        let digits: String = self.digits().copied().map(char::from).collect();
+        write!(f, "{sign}0.{digits}0e{}", self.magnitude)
     }
 }
 

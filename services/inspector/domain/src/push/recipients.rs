@@ -161,10 +161,8 @@ impl Recipient {
 
         let _permit = body_memory::large_body_permit().await;
         let limit = ranges.len() as i64;
-        let hits = events::oldest(db, day, first.source, &ranges, limit, true).await?;
-        if let Some(last) = hits.last()
-            && last.found > hits.len() as i64
-        {
+        let (hits, is_cut) = events::oldest(db, day, first.source, &ranges, limit).await?;
+        if is_cut && let Some(last) = hits.last() {
             sequences.retain(|sequence| *sequence <= last.row.sequence);
         }
 

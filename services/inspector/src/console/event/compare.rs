@@ -178,7 +178,7 @@ fn number_repeated_names(fields: impl Iterator<Item = NamedValue>) -> Vec<NamedV
 /// The event before this one that has the same type.
 async fn previous(context: &RequestContext, event: &Event) -> Result<Option<EventKey>, Error> {
     let search = match &event.event_type {
-        Some(event_type) => Search::default().with_word(event_type),
+        Some(event_type) => Search::default().with_key(event_type),
         None => Search::default(),
     };
     let filter = EventFilter {

@@ -5,13 +5,14 @@ use crate::console::list::filter::parse_filter;
 use crate::console::list::workspace::{OpenEvent, Workspace};
 use crate::console::parts::source_tile::source_tile;
 use crate::event_log::store::events::{EventRow, ListPosition};
-use crate::events::{newer, older};
+use crate::events::neighbour;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::ui::icons::icon;
 use crate::ui::layout::notice;
 use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param};
+use hooks_subscribe_api::Order;
 use maud::{Markup, html};
 
 /// The list beside an open event, and the event's neighbours in that list.
@@ -109,8 +110,8 @@ impl Neighbours {
         let db = context.read_connection().await?;
         let visible = context.caller.visible_sources();
         Ok(Self {
-            newer: newer(&db, &visible, &filter, position).await?,
-            older: older(&db, &visible, &filter, position).await?,
+            newer: neighbour(&db, &visible, &filter, position, Order::OldestFirst).await?,
+            older: neighbour(&db, &visible, &filter, position, Order::NewestFirst).await?,
         })
     }
 

@@ -169,13 +169,6 @@ pub(super) fn search_advice(view: &ListView<'_>, page: &ListPage) -> Markup {
             }
         } }
         @if is_empty { (general_advice(view)) }
-        @if !is_empty && !search.values().is_empty() { p.hint.advice {
-            "Search and export find whole values only."
-            @if view.context.caller.is_admin() {
-                " For all of a person's data, run "
-                code { "hooksctl events export --containing TEXT" } "."
-            }
-        } }
         p.hint.advice { (subscribe_link(view)) }
     }
 }
@@ -190,7 +183,7 @@ fn general_advice(view: &ListView<'_>) -> Markup {
     let has_several_sources = view.selected_subscription.is_none() && heads.len() > 1;
 
     html! { p.hint.advice {
-        "A search finds whole values. To compare a field, use " code { "FIELD=VALUE" } " or "
+        "A search finds whole words, and an address or id is one word. To compare a field, use " code { "FIELD=VALUE" } " or "
         code { "headers.NAME=VALUE" } ", and for a part of one, " code { "FIELD*=TEXT" }
         "."
         @if view.context.caller.is_admin() {

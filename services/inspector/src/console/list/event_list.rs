@@ -171,12 +171,9 @@ impl OpenRow {
         at: &ListPosition,
     ) -> Result<Option<Self>, Error> {
         let db = context.connection().await?;
-        let range = SequenceRange {
-            source: at.source.clone(),
-            after: at.sequence - 1,
-            last: at.sequence,
-        };
-        let rows = store::list(&db, Day::containing(at.at), &[range], 1).await?;
+        let range = SequenceRange::new(&at.source, at.sequence..=at.sequence);
+        let oldest_first = false;
+        let rows = store::list(&db, Day::containing(at.at), &[(range, 1)], oldest_first).await?;
 
         let states = store::delivery_summaries(&db, &rows, filter.subscription.as_ref()).await?;
         let deliveries = states.into_values().next().unwrap_or_default();

@@ -32,7 +32,8 @@ type ResponsePart = Box<dyn Iterator<Item = Bytes> + Send>;
 /// a failed download.
 pub(crate) async fn download(context: RequestContext) -> Result<Response, Error> {
     let address = ListAddress::of(&context.query);
-    let filter = parse_filter(&context, &address, PAGE_EVENTS)?;
+    let mut filter = parse_filter(&context, &address, PAGE_EVENTS)?;
+    filter.without_deliveries = true;
     // Check the subscription and the rights now. Once the download has begun, an error can only abort
     // it.
     let visible = context.caller.visible_sources();

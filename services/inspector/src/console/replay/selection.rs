@@ -60,6 +60,8 @@ pub(super) fn search_request(address: &ListAddress) -> Result<BulkReplay, Error>
     Ok(BulkReplay {
         source: search.source.ok_or(Error::invalid("choose a source"))?,
         q: search.q,
+        // The replay must mean the events that the list shows.
+        words: true,
         event_type: search.event_type,
         subscription: search.subscription,
         state: search.state,

@@ -1,7 +1,6 @@
 //! Decides whether a match is a whole address, id or word, or only a part of a longer one.
 
-use icu_properties::CodePointMapData;
-use icu_properties::props::{GeneralCategory, GeneralCategoryGroup, Script};
+use hooks_filter::{is_in_word, is_mark, unspaced_script};
 use std::ops::Range;
 
 /// The symbols that link the words on both sides of them, as in `mary.ada` or `cus_1-2`.
@@ -12,17 +11,6 @@ const MAX_LINK_BYTES: usize = 3;
 const MAX_LOCAL_PART: usize = 64;
 /// The maximum number of marks on one letter (Unicode's stream-safe format).
 const MAX_MARKS: usize = 30;
-/// The scripts that put no space between words, or, in Korean, between a word and its particle.
-const UNSPACED_SCRIPTS: [Script; 8] = [
-    Script::Han,
-    Script::Hiragana,
-    Script::Katakana,
-    Script::Hangul,
-    Script::Thai,
-    Script::Lao,
-    Script::Khmer,
-    Script::Myanmar,
-];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Edge {
@@ -83,23 +71,4 @@ fn link_length(bytes: impl Iterator<Item = u8>) -> usize {
         .take(MAX_LINK_BYTES + 1)
         .take_while(|byte| LINKS.contains(byte))
         .count()
-}
-
-fn is_in_word(character: char) -> bool {
-    character.is_alphanumeric() || character == '_' || is_mark(character)
-}
-
-/// Whether a character, such as an accent, belongs to the letter before it.
-fn is_mark(character: char) -> bool {
-    GeneralCategoryGroup::Mark.contains(CodePointMapData::<GeneralCategory>::new().get(character))
-}
-
-fn unspaced_script(character: char) -> Option<Script> {
-    // Unicode assigns the sign for a long vowel to no script.
-    if character == 'ー' {
-        return Some(Script::Katakana);
-    }
-
-    let script = CodePointMapData::<Script>::new().get(character);
-    UNSPACED_SCRIPTS.contains(&script).then_some(script)
 }

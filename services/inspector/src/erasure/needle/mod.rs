@@ -16,10 +16,10 @@ use crate::http::error::Error;
 use bytes::Bytes;
 use decoding::{as_text, body_text, decoded, decoded_as_form, decodings, values};
 use excerpt::Hit;
+use hooks_filter::Folding;
 use hooks_inspector_api::erasure::TextMatch;
 use hooks_verify::mask::MASK;
 use hooks_verify::{Header, Locations};
-use spelling::Folding;
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
@@ -152,8 +152,8 @@ impl Needle {
         // The text may itself be encoded, or only look so.
         let mut spellings = spelling::variants(&decoded(text));
         spellings.push(text.to_owned());
-        let strict = Folding::Strict.fold_all(&spellings);
-        let loose = Folding::Loose.fold_all(&spellings);
+        let strict = spelling::fold_all(Folding::Strict, &spellings);
+        let loose = spelling::fold_all(Folding::Loose, &spellings);
 
         let lengths = loose.iter().map(|spelling| spelling.chars().count());
         let min_length = lengths.min().unwrap_or_default();

@@ -418,12 +418,12 @@ impl EventStream {
             return Ok(true);
         }
 
-        let has_words = row.erased_at.is_none()
+        let has_keys = row.erased_at.is_none()
             && filter
                 .search
-                .has_words(&row.ids(), row.event_type.as_deref());
-        if !has_words || !filter.search.needs_event() {
-            return Ok(has_words);
+                .has_keys(&row.ids(), row.event_type.as_deref());
+        if !has_keys || !filter.search.needs_event() {
+            return Ok(has_keys);
         }
 
         self.content_matches(row).await

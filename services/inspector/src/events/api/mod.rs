@@ -3,6 +3,7 @@
 pub mod live;
 
 use super::search::{Search, completion};
+use super::selection::Sequences;
 use super::{EventFilter, list as list_events};
 use crate::event_log::store::erased::{self, ErasedEvent};
 use crate::event_log::store::events::{EventRow, ListPosition};
@@ -25,6 +26,7 @@ use hooks_inspector_api::events::{
 use hooks_inspector_api::push::Delivery;
 use hooks_postgres::{Connection, StoreError};
 use hooks_verify::mask::MASK;
+use std::collections::HashMap;
 
 /// The longest body that a response includes. Clients fetch longer ones from `body_url`.
 const MAX_INLINE_BODY_BYTES: i64 = 1 << 20;
@@ -59,10 +61,12 @@ pub fn summary(
 
 /// Builds the filter from the query parameters. Pages and API use the same names.
 pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<EventFilter, Error> {
-    let mut search = Search::from_parameters(query.q.as_deref(), query.event_type.as_deref())?;
+    let mut search = Search::from_parameters(query.q.as_deref(), query.event_type.as_deref())?
+        .with_whole_values(query.whole_values == Some(true));
     if let Some(id) = &query.provider_id {
-        search = search.with_word(id);
+        search = search.with_key(id);
     }
+    let sequences = chosen_sequences(&query)?;
 
     Ok(EventFilter {
         source: query.source,
@@ -76,10 +80,28 @@ pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<Even
         state: query.state,
         includes_skipped: false,
         without_deliveries: false,
-        after: None,
+        sequences,
+        order: query.order,
         below: parse_cursor_key(paging::decode(query.cursor.as_deref())?)?,
         limit: usize::try_from(query.limit.unwrap_or(paging::DEFAULT_LIMIT)).unwrap_or_default(),
     })
+}
+
+/// The sequences that the parameters `after` and `before` leave. None if neither is given.
+fn chosen_sequences(query: &SearchQuery) -> Result<Option<HashMap<String, Sequences>>, Error> {
+    if query.after.is_none() && query.before.is_none() {
+        return Ok(None);
+    }
+    let Some(source) = query.source.clone() else {
+        let message = "`after` and `before` need `source`, because each source has its own numbers";
+        return Err(Error::invalid(message));
+    };
+
+    let last = query
+        .before
+        .map_or(i64::MAX, |before| before.saturating_sub(1));
+    let sequences = Sequences::between(query.after.unwrap_or(0), last);
+    Ok(Some(HashMap::from([(source, sequences)])))
 }
 
 /// The sort key that a paging cursor stores for a position in the list.
@@ -140,6 +162,7 @@ pub(crate) async fn list(
         .next
         .as_ref()
         .map(|position| paging::link(&context, &cursor_key(position)));
+    let searched_to = page.next.map(|position| Timestamp(position.at));
     let items = page.rows.into_iter().map(|(row, deliveries)| EventSummary {
         summary: titles.get(&row.source, row.sequence).map(Title::text),
         ..summary(&context, &row, deliveries)
@@ -151,7 +174,7 @@ pub(crate) async fn list(
     Ok(Json(SearchPage {
         page,
         hints,
-        searched_to: None,
+        searched_to,
     }))
 }
 

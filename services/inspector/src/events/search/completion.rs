@@ -4,8 +4,9 @@
 use super::{MAX_INDEXED_BODY, search_for};
 use crate::event_log::hint_samples::NEWEST_SAMPLES;
 use crate::event_log::schemes::Schemes;
-use crate::event_log::store::days;
-use crate::event_log::store::events::{self, DayFilter, EventRow, SearchHit};
+use crate::event_log::store::events::{self, EventRow, SearchHit};
+use crate::events::{EventFilter, list};
+use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use hooks_core::event::decode_headers;
 use hooks_core::timing::day::Day;
@@ -14,14 +15,11 @@ use hooks_inspector_api::events::{Completion, CompletionKind};
 use hooks_postgres::{Connection, PooledConnection, StoreError};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use time::{Date, OffsetDateTime};
 
 /// How many completions are offered: as many as fit below a search box.
 const MAX_COMPLETIONS: usize = 20;
 /// How many of the newest events are read for their types.
 const RECENT_EVENTS: usize = 500;
-/// The maximum number of days with events that are read to find those events.
-const RECENT_DAYS: usize = 7;
 /// How many events of one source and type are read for their fields. A few are enough, because
 /// events of one type mostly have the same fields.
 const SAMPLES_PER_TYPE: usize = 2;
@@ -66,31 +64,16 @@ pub(crate) async fn complete(
 }
 
 /// The newest events that are not erased, newest first.
-pub(crate) async fn recent(
-    db: &Connection,
-    sources: &[String],
-) -> Result<Vec<EventRow>, StoreError> {
-    let days = days::days(db, sources, OffsetDateTime::UNIX_EPOCH.date(), Date::MAX).await?;
+pub(crate) async fn recent(db: &Connection, sources: &[String]) -> Result<Vec<EventRow>, Error> {
+    let filter = EventFilter {
+        without_deliveries: true,
+        limit: RECENT_EVENTS,
+        ..EventFilter::default()
+    };
+    let page = list(db, &VisibleSources::Only(sources.to_vec()), &filter).await?;
 
-    let mut rows = Vec::new();
-    for day in days.into_iter().take(RECENT_DAYS) {
-        let filter = DayFilter {
-            sources,
-            day,
-            from: None,
-            until: None,
-            below: None,
-        };
-        let ranges = events::ranges(db, &filter).await?;
-        let missing_rows = (RECENT_EVENTS - rows.len()) as i64;
-        rows.extend(events::list(db, day, &ranges, missing_rows).await?);
-        if rows.len() == RECENT_EVENTS {
-            break;
-        }
-    }
-
-    rows.retain(|row| row.erased_at.is_none());
-    Ok(rows)
+    let rows = page.rows.into_iter().map(|(row, _)| row);
+    Ok(rows.filter(|row| row.erased_at.is_none()).collect())
 }
 
 /// Reads the headers and bodies of a few events of each type.
@@ -107,7 +90,7 @@ pub(crate) async fn samples(
         if is_wanted && sample_rows.len() < MAX_SAMPLES && bytes < MAX_SAMPLE_BYTES {
             *count += 1;
             bytes += row.body_bytes as usize;
-            sample_rows.push(row);
+            sample_rows.push(row.clone());
         }
     }
 
@@ -115,13 +98,8 @@ pub(crate) async fn samples(
     for day_rows in sample_rows
         .chunk_by(|row, next| Day::containing(row.received_at) == Day::containing(next.received_at))
     {
-        let keys: Vec<_> = day_rows
-            .iter()
-            .map(|row| (row.source.clone(), row.sequence))
-            .collect();
-        let day = Day::containing(day_rows[0].received_at);
         let with_bodies = true;
-        samples.extend(events::hits(db, day, &keys, keys.len() as i64, with_bodies).await?);
+        samples.extend(events::contents(db, day_rows, with_bodies).await?);
     }
     Ok(samples)
 }

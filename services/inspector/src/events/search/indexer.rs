@@ -1,11 +1,12 @@
-//! Fills the search index, in one process at a time. It reads committed events and writes to a
-//! table that ingest never uses. If it falls behind, searches read the newest events directly.
+//! Fills the search index, in one process at a time. It reads committed events and writes to
+//! tables that ingest never uses. If it falls behind, searches read the newest events directly.
 //! `postings.rs` explains blocks and entries.
 
 use super::bursts::BurstDetector;
 use super::postings::{Postings, block_end};
+use crate::event_log::store::events::SequenceRange;
 use crate::events::search;
-use crate::events::store::index;
+use crate::events::store::index::{self, Table};
 use crate::sources;
 use crate::state::AppState;
 use hooks_core::event::decode_headers;
@@ -21,8 +22,8 @@ use tokio_util::sync::CancellationToken;
 /// How many events are read at a time.
 const PAGE_EVENTS: i64 = 64;
 /// How many entries are collected before they are written, even if their block is not complete.
-/// Each takes 8 bytes of memory. A block of GitHub's events has about 600,000.
-const MAX_ENTRIES: usize = 1 << 20;
+/// Each takes 8 bytes of memory. A block of GitHub's events has about 600,000 for its values alone.
+const MAX_ENTRIES: usize = 3 << 19;
 /// How often to look for new events. The indexer ignores notifications: a round for every few
 /// events would compete with their delivery.
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -71,7 +72,7 @@ async fn keep_indexing(state: &AppState, target: &DatabaseTarget) -> Result<(), 
         let mut has_more = false;
         for backlog in backlogs {
             let started_at = Instant::now();
-            if transaction(&db, index_block(state, &db, &backlog.source)).await? {
+            if transaction(&db, index_source(state, &db, &backlog.source)).await? {
                 has_more = true;
                 tokio::time::sleep(started_at.elapsed() * REST_FACTOR).await;
             }
@@ -84,9 +85,9 @@ async fn keep_indexing(state: &AppState, target: &DatabaseTarget) -> Result<(), 
     }
 }
 
-/// Indexes the next events of a source, up to the end of their block or [`MAX_ENTRIES`]. Returns
-/// true if it stopped at one of those limits, so that more events may be waiting.
-async fn index_block(state: &AppState, db: &Connection, source: &str) -> Result<bool, StoreError> {
+/// Indexes the next new events of a source, or else an older block that lacks its words. Returns
+/// true if more may be waiting.
+async fn index_source(state: &AppState, db: &Connection, source: &str) -> Result<bool, StoreError> {
     if !index::try_lock(db).await? {
         return Ok(false);
     }
@@ -100,18 +101,47 @@ async fn index_block(state: &AppState, db: &Connection, source: &str) -> Result<
     if let Some(scheme) = state.current().schemes.get(source) {
         locations.extend(&scheme.locations);
     }
+    let fill = async |tables: &'static [Table], after: i64, last: i64| {
+        let range = SequenceRange::new(source, after + 1..=last);
+        index_block(db, tables, range, &locations).await
+    };
 
-    let mut last = backlog.indexed;
+    // Usually both tables have come equally far, so each event is read and parsed only once.
+    let has_more = if backlog.indexed_terms == backlog.indexed_words {
+        fill(&Table::ALL, backlog.indexed_terms, backlog.newest).await?
+    } else {
+        fill(&[Table::Values], backlog.indexed_terms, backlog.newest).await?
+            | fill(&[Table::Words], backlog.indexed_words, backlog.newest).await?
+    };
+
+    let (false, Some(end)) = (has_more, backlog.unfinished_block) else {
+        return Ok(has_more);
+    };
+    let indexed = index::indexed_words(db, source, end).await?;
+    if !fill(&[Table::Words], indexed, end.min(backlog.newest)).await? {
+        index::finish_block(db, source, end).await?;
+    }
+    Ok(true)
+}
+
+/// Indexes the first events of a range, up to the end of their block or [`MAX_ENTRIES`]. Returns
+/// true if it stopped at one of those limits before the end of the range.
+async fn index_block(
+    db: &Connection,
+    tables: &'static [Table],
+    range: SequenceRange,
+    locations: &Locations,
+) -> Result<bool, StoreError> {
+    let mut last = range.after;
     // The next event decides which block is filled, because sequences can have gaps.
     let mut end = None;
-    let mut postings = Postings::default();
+    let mut postings: Vec<Postings> = tables.iter().map(|_| Postings::default()).collect();
     let mut is_full = false;
-    while !is_full && last < backlog.newest {
-        let mut rows = index::page(db, source, last, PAGE_EVENTS).await?;
-        if let Some(first) = rows.first() {
-            end.get_or_insert(block_end(first.sequence));
-        }
-        rows.retain(|row| Some(row.sequence) <= end);
+    while !is_full && last < range.last {
+        let mut rows = index::page(db, &range.source, last, PAGE_EVENTS).await?;
+        let Some(first) = rows.first() else { break };
+        let end = *end.get_or_insert(block_end(first.sequence).min(range.last));
+        rows.retain(|row| row.sequence <= end);
         let Some(newest) = rows.last() else { break };
         last = newest.sequence;
 
@@ -119,26 +149,34 @@ async fn index_block(state: &AppState, db: &Connection, source: &str) -> Result<
         // Parsing large bodies takes a while, which must not delay requests.
         let task = tokio::task::spawn_blocking(move || {
             for row in rows.iter().filter(|row| !row.is_erased) {
-                postings.add(row.sequence, &terms(row, &locations));
+                for (postings, terms) in postings.iter_mut().zip(terms(tables, row, &locations)) {
+                    postings.add(row.sequence, &terms);
+                }
             }
             postings
         });
         // The task is cancelled only at shutdown.
         let Ok(extended_postings) = task.await else {
-            return Ok(false);
+            return Ok(true);
         };
         postings = extended_postings;
-        is_full = end == Some(last) || postings.entry_count() >= MAX_ENTRIES;
+        let entries: usize = postings.iter().map(Postings::entry_count).sum();
+        is_full = last == end || entries >= MAX_ENTRIES;
     }
 
-    if last == backlog.indexed {
-        return Ok(false);
+    if last > range.after {
+        for (table, postings) in tables.iter().zip(postings) {
+            index::add(db, *table, &range.source, last, postings).await?;
+        }
     }
-    index::add(db, source, last, postings).await?;
-    Ok(is_full)
+    Ok(is_full && last < range.last)
 }
 
-fn terms(row: &index::IndexInput, locations: &Locations) -> Vec<search::Term> {
+fn terms(
+    tables: &[Table],
+    row: &index::IndexInput,
+    locations: &Locations,
+) -> Vec<Vec<search::Term>> {
     let provider_id = row.provider_id.as_deref().unwrap_or(&row.event_id);
     let ids = [row.event_id.as_str(), provider_id];
     let event = EventParts {
@@ -148,5 +186,5 @@ fn terms(row: &index::IndexInput, locations: &Locations) -> Vec<search::Term> {
         headers: &decode_headers(&row.headers),
         body: row.body.clone(),
     };
-    search::event_terms(&ids, &event, row.has_body, locations)
+    search::event_terms(tables, &ids, &event, row.has_body, locations)
 }

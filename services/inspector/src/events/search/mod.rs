@@ -1,4 +1,4 @@
-//! Searches events for a value in any field, or by any condition that a filter can have. The index
+//! Searches events for words in any field, or by any condition that a filter can have. The index
 //! contains only hashes, so it yields candidates, each of which is then checked against the search.
 
 mod bursts;
@@ -11,7 +11,7 @@ mod query;
 mod terms;
 
 pub use postings::Term;
-pub use query::{Search, search_for};
+pub use query::{Search, TermClause, search_for};
 pub use terms::{PARTIAL, event_terms};
 
 use hooks_filter::{Document, EventParts, WalkLimits};

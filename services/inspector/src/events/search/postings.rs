@@ -9,13 +9,17 @@
 //! reads. Once a block is complete or its pieces are large, they are divided by the first bits of
 //! the term into 64 *slices*, so that a search reads only the slices of its own terms.
 
-/// A hash of a value, of a name, or of a name with its value.
+use std::ops::RangeInclusive;
+
+/// A hash of a word, of a value, of a name, or of a name with its value.
 pub type Term = u32;
 
 /// Events per block. The sequences of a block have the same quotient by this number.
 pub const BLOCK: i64 = 1 << OFFSET_BITS;
 /// The slice number that marks a row as a piece.
 pub const PIECE: i16 = -1;
+/// The slice number of a row without entries, which marks its block as not yet indexed to its end.
+pub const UNFINISHED: i16 = -2;
 /// The smallest term that a hash can give, which is the start of the second slice. The first slice
 /// is reserved for [`super::PARTIAL`], which keeps it small, as most searches have to read it.
 pub const FIRST_HASH: Term = 1 << (Term::BITS - SLICE_BITS);
@@ -142,16 +146,27 @@ pub struct EventSet([u64; BLOCK as usize / 64]);
 impl EventSet {
     pub const ALL: Self = Self([u64::MAX; BLOCK as usize / 64]);
 
-    /// Adds the events that have `term` according to a stored piece or slice.
-    pub fn add(&mut self, stored: &[u8], term: Term) {
-        let first = u64::from(term) << OFFSET_BITS;
-        let term_entries = entries(stored)
-            .skip_while(|entry| *entry < first)
-            .take_while(|entry| *entry < first + BLOCK as u64);
+    /// Adds the events that have any of these sorted terms, according to a stored piece or slice.
+    pub fn add(&mut self, stored: &[u8], mut terms: &[Term]) {
+        for entry in entries(stored) {
+            let term = entry >> OFFSET_BITS;
+            while terms.first().is_some_and(|next| u64::from(*next) < term) {
+                terms = &terms[1..];
+            }
 
-        for entry in term_entries {
-            self.insert((entry - first) as i64);
+            match terms.first() {
+                Some(next) if u64::from(*next) == term => {
+                    self.insert((entry % BLOCK as u64) as i64)
+                }
+                Some(_) => {}
+                None => return,
+            }
         }
+    }
+
+    /// Adds the events of the block that follow this sequence.
+    pub fn insert_after(&mut self, sequence: i64) {
+        (sequence + 1..=block_end(sequence)).for_each(|later| self.insert(later));
     }
 
     /// Adds an event by its sequence, or by its offset in the block.
@@ -164,25 +179,24 @@ impl EventSet {
         self.0[offset / 64] >> (offset % 64) & 1 == 1
     }
 
-    pub fn union_with(&mut self, other: &Self) {
-        for (word, other_word) in self.0.iter_mut().zip(other.0) {
-            *word |= other_word;
-        }
-    }
-
     pub fn intersect_with(&mut self, other: &Self) {
         for (word, other_word) in self.0.iter_mut().zip(other.0) {
             *word &= other_word;
         }
     }
 
-    /// The sequences of these events in the block that ends at `end`, newest first.
-    pub fn sequences(self, end: i64) -> impl Iterator<Item = i64> {
-        let has = move |offset: &i64| self.has(*offset as usize);
-        (0..BLOCK)
-            .rev()
-            .filter(has)
-            .map(move |offset| end - (BLOCK - 1) + offset)
+    /// The sequences of these events in the block that ends at `end`, as ascending ranges.
+    pub fn ranges(self, end: i64) -> Vec<RangeInclusive<i64>> {
+        let start = block_start(end);
+        if self == Self::ALL {
+            return Vec::from_iter(Some(start..=end));
+        }
+        if self == Self::default() {
+            return Vec::new();
+        }
+
+        let sequences = (start..=end).filter(|sequence| self.has((sequence - start) as usize));
+        sequences.map(|sequence| sequence..=sequence).collect()
     }
 }
 
@@ -192,8 +206,9 @@ mod tests {
 
     fn events_with(stored: &[u8], term: Term) -> Vec<i64> {
         let mut events = EventSet::default();
-        events.add(stored, term);
-        events.sequences(block_end(5_000)).collect()
+        events.add(stored, &[term]);
+        let ranges = events.ranges(block_end(5_000));
+        ranges.into_iter().flatten().rev().collect()
     }
 
     #[test]

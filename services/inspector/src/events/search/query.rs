@@ -2,29 +2,38 @@
 //! the syntax, in which a *bare value* is one without a field, such as `cus_123`.
 
 use super::postings::Term;
-use super::terms::{bare_term, field_term, header_term, word_term};
+use super::terms::{bare_term, field_term, header_term, key_term, word_term};
 use super::with_masked;
+use crate::events::store::index::Table;
 use hooks_core::FieldError;
 use hooks_filter::{
-    EventParts, EventSearch, FieldTest, Filter, Operator, SearchableEvent, ShortForm,
-    Term as Condition, split_types, write_value,
+    EventParts, EventSearch, FieldTest, Filter, Operator, RequiredContent, RequiredField,
+    SearchableEvent, ShortForm, Term as Condition, split_types, write_value,
 };
 use hooks_verify::Locations;
+
+/// The most clauses that are looked up, because each makes a search read more of the index.
+const MAX_CLAUSES: usize = 16;
+
+/// Terms in one table of the index, of which every matching event has at least one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TermClause {
+    pub table: Table,
+    pub terms: Vec<Term>,
+    /// Whether an event may also match without them, if its body is indexed only in part.
+    pub may_be_in_body: bool,
+}
 
 /// Conditions that must all match.
 #[derive(Debug, Clone, Default)]
 pub struct Search {
-    /// Each word must be the event's id, provider id or type. A bare value can also match other
-    /// fields.
-    words: Vec<String>,
+    /// Each key must be the event's id, provider id or type.
+    keys: Vec<String>,
     /// What the user has entered in the search box.
     query: EventSearch,
     /// The condition for a pattern of event types, or a list of them.
     types: EventSearch,
-    /// Every event that matches has all these terms in the index.
-    terms: Vec<Term>,
-    /// Every event that matches also has these terms, unless its body is indexed only in part.
-    body_terms: Vec<Term>,
+    clauses: Vec<TermClause>,
 }
 
 impl Search {
@@ -35,25 +44,50 @@ impl Search {
         let query = EventSearch::parse(text)
             .map_err(|errors| errors.to_string().trim_start_matches("search: ").to_owned())?;
 
-        let (in_body, outside_body): (Vec<_>, Vec<_>) = query
-            .conditions()
-            .iter()
-            .partition(|part| is_about_body(part));
-        let terms = outside_body.into_iter().flat_map(condition_terms).collect();
-        let bare_terms = query.values().iter().map(|value| bare_term(value));
-        let body_terms = in_body
-            .into_iter()
-            .flat_map(condition_terms)
-            .chain(bare_terms)
-            .collect();
-
-        Ok(Self {
-            words: Vec::new(),
+        let search = Self {
             query,
-            types: EventSearch::default(),
-            terms,
-            body_terms,
-        })
+            ..Self::default()
+        };
+        Ok(search.with_clauses())
+    }
+
+    /// Sets whether a bare value must be the whole value of a field, instead of words in it.
+    pub fn with_whole_values(mut self, whole_values: bool) -> Self {
+        self.query = self.query.with_whole_values(whole_values);
+        self.with_clauses()
+    }
+
+    /// Derives `clauses` from the other fields.
+    fn with_clauses(mut self) -> Self {
+        let one = |table, term, may_be_in_body| TermClause {
+            table,
+            terms: vec![term],
+            may_be_in_body,
+        };
+
+        let keys = self.keys.iter();
+        let mut clauses = Vec::from_iter(keys.map(|key| one(Table::Values, key_term(key), false)));
+        if self.query.wants_whole_values() {
+            let values = self.query.values().iter();
+            clauses.extend(values.map(|value| one(Table::Values, bare_term(value), true)));
+        } else {
+            let words = self.query.words();
+            clauses.extend(words.map(|word| one(Table::Words, word_term(word), true)));
+        }
+
+        let filters = [self.query.filter(), self.types.filter()];
+        let requirements = filters.into_iter().flatten().flat_map(Filter::requirements);
+        clauses.extend(requirements.filter_map(|fields| {
+            Some(TermClause {
+                table: Table::Values,
+                terms: fields.iter().map(required_term).collect::<Option<_>>()?,
+                may_be_in_body: fields.iter().any(|field| field.path[0] == "body"),
+            })
+        }));
+
+        clauses.truncate(MAX_CLAUSES);
+        self.clauses = clauses;
+        self
     }
 
     /// Parses the parameters `q` and `type`.
@@ -66,35 +100,34 @@ impl Search {
     }
 
     /// Adds an event id, a provider id or an event type.
-    pub fn with_word(mut self, word: &str) -> Self {
-        self.words.push(word.to_owned());
-        self.terms.push(word_term(word));
-        self
+    pub fn with_key(mut self, key: &str) -> Self {
+        self.keys.push(key.to_owned());
+        self.with_clauses()
     }
 
     /// Adds an event type, or patterns such as `invoice.*,charge.failed`.
     pub fn with_type(mut self, text: &str) -> Result<Self, FieldError> {
         if !text.contains(['*', ',']) || text.contains(char::is_whitespace) {
-            return Ok(self.with_word(text));
+            return Ok(self.with_key(text));
         }
 
         self.types = Self::parse(&format!("type={text}"))?.query;
-        Ok(self)
+        Ok(self.with_clauses())
     }
 
     pub fn is_empty(&self) -> bool {
-        self.words.is_empty() && !self.needs_event()
+        self.keys.is_empty() && !self.needs_event()
     }
 
     /// Whether the event's content is needed, so that [`Search::matches`] must decide instead of
-    /// [`Search::has_words`].
+    /// [`Search::has_keys`].
     pub fn needs_event(&self) -> bool {
         !self.query.is_empty() || !self.types.is_empty()
     }
 
     /// Whether this search could also be a subscription's filter.
     pub fn is_filter(&self) -> bool {
-        self.words.is_empty() && self.query.values().is_empty() && self.query.filter().is_some()
+        self.keys.is_empty() && self.query.values().is_empty() && self.query.filter().is_some()
     }
 
     /// What the user has entered in the search box.
@@ -102,12 +135,9 @@ impl Search {
         &self.query
     }
 
-    pub fn terms(&self) -> &[Term] {
-        &self.terms
-    }
-
-    pub fn body_terms(&self) -> &[Term] {
-        &self.body_terms
+    /// What the index must have for an event to match.
+    pub fn clauses(&self) -> &[TermClause] {
+        &self.clauses
     }
 
     /// Whether [`Search::matches`] looks at the body.
@@ -122,19 +152,22 @@ impl Search {
         filters.into_iter().flatten().any(Filter::needs_body)
     }
 
-    /// Whether every word is one of these ids and types.
-    pub fn has_words(&self, ids: &[&str], event_type: Option<&str>) -> bool {
-        let is_type = |word: &str| event_type.is_some_and(|types| has_type(types, word));
-        self.words
+    /// Whether every key is one of these ids and types.
+    pub fn has_keys(&self, ids: &[&str], event_type: Option<&str>) -> bool {
+        let is_type = |key: &str| event_type.is_some_and(|types| has_type(types, key));
+        self.keys
             .iter()
-            .all(|word| ids.contains(&word.as_str()) || is_type(word))
+            .all(|key| ids.contains(&key.as_str()) || is_type(key))
     }
 
     /// Whether the event with these ids matches. `locations` names the credentials that the search
     /// must not see.
     pub fn matches(&self, ids: &[&str], event: &EventParts<'_>, locations: &Locations) -> bool {
-        if !self.has_words(ids, event.event_type) {
+        if !self.has_keys(ids, event.event_type) {
             return false;
+        }
+        if !self.needs_event() {
+            return true;
         }
 
         let fields = locations.credential_fields();
@@ -144,14 +177,11 @@ impl Search {
                 ids,
                 document,
                 is_credential,
+                has_credential_in_body: locations.has_credential_in_body(),
             };
             self.types.matches(&event) && self.query.matches(&event)
         })
     }
-}
-
-fn is_about_body(condition: &Condition) -> bool {
-    matches!(condition, Condition::Field { path, .. } if path[0] == "body")
 }
 
 /// Whether `name` is the type of an event, or one of its types if it has several.
@@ -183,22 +213,21 @@ pub fn search_for(path: &str, value: &str) -> Option<String> {
     Some(text)
 }
 
-/// The terms that every event has if it matches the condition. Only `=` and `?` can use the index.
-fn condition_terms(part: &Condition) -> Vec<Term> {
-    let Condition::Field { path, test, .. } = part else {
-        return Vec::new();
-    };
-    let value = match test {
-        FieldTest::Exists(true) => None,
-        FieldTest::Compare(Operator::Equal, value) => Some(value.text.as_str()),
-        _ => return Vec::new(),
+/// A term that every event with this field has. None if the index doesn't know such fields.
+fn required_term(field: &RequiredField) -> Option<Term> {
+    let value = match &field.content {
+        RequiredContent::Text(text) | RequiredContent::Number(text) => Some(text.as_str()),
+        RequiredContent::Anything | RequiredContent::Part(_) => None,
     };
 
-    match (path[0].as_str(), &path[1..]) {
-        ("body", names) => vec![field_term(&names.join("."), value)],
-        ("headers", [name]) => vec![header_term(name, value)],
-        ("type", []) => value.map(word_term).into_iter().collect(),
-        _ => Vec::new(),
+    let (root, names) = field.path.split_first()?;
+    match (root.as_str(), names) {
+        // The index's paths leave out an empty first name.
+        ("body", [first, ..]) if first.is_empty() => None,
+        ("body", names) => Some(field_term(&names.join("."), value)),
+        ("headers", [name]) => Some(header_term(name, value)),
+        ("type", []) => value.map(key_term),
+        _ => None,
     }
 }
 
@@ -215,7 +244,7 @@ mod tests {
         ];
         let body = concat!(
             r#"{"data":{"id":"evt-1","n":5,"price":1.50,"ok":true,"none":null,"#,
-            r#""items":[{"id":"a"},{"id":"b"}]}}"#
+            r#""items":[{"id":"a"},{"id":"b"}],"name":"J\u00fcrgen Müller"}}"#
         );
         let event = EventParts {
             event_type: Some("deploy"),
@@ -226,7 +255,7 @@ mod tests {
         };
         let ids = ["evt_1"];
         let locations = Locations::default();
-        let terms = event_terms(&ids, &event, true, &locations);
+        let terms = event_terms(&Table::ALL, &ids, &event, true, &locations);
 
         for (query, expected) in [
             ("data.id = evt-1", true),
@@ -251,6 +280,13 @@ mod tests {
             ("deploy", true),
             ("evt-1 1.50 b push c", true),
             ("items", false),
+            ("MÜLLER jürgen", true),
+            ("data.id = evt-0,evt-1", true),
+            ("data.id = evt-0,evt-2", false),
+            (
+                r#"{"$or": [{"type": "a"}, {"body": {"data": {"price": 15e-1}}}]}"#,
+                true,
+            ),
             ("evt_1 and data.id = evt-1", true),
             (r#"{"body": {"data": {"n": {"$lte": 5}}}}"#, true),
             (r#"{"body": {"data": {"n": "5"}}}"#, false),
@@ -262,11 +298,10 @@ mod tests {
                 "{query}"
             );
 
-            let by_index = search
-                .terms()
-                .iter()
-                .chain(search.body_terms())
-                .all(|term| terms.contains(term));
+            let by_index = search.clauses().iter().all(|clause| {
+                let stored = &terms[usize::from(clause.table == Table::Words)];
+                clause.terms.iter().any(|term| stored.contains(term))
+            });
             assert!(by_index || !expected, "the index lacks: {query}");
             assert!(
                 !by_index || expected || !query.contains(" = "),
@@ -283,7 +318,7 @@ mod tests {
             headers: &[],
             body: body.into(),
         };
-        event_terms(&[], &event, true, &Locations::default())
+        event_terms(&[Table::Values], &[], &event, true, &Locations::default()).concat()
     }
 
     #[test]

@@ -1,8 +1,9 @@
-//! The search index's keys (*terms*): hashes of a value, of a header or field name, or of both.
+//! The search index's keys (*terms*): hashes of a word, of a value, of a header or field name, or of both.
 
 use super::postings::{FIRST_HASH, Term};
 use super::{INDEX_LIMITS, MAX_INDEXED_BODY, with_masked};
-use hooks_filter::{EventParts, fold_case, split_types};
+use crate::events::store::index::Table;
+use hooks_filter::{Document, EventParts, SearchableEvent, fold_case, split_types};
 use hooks_verify::Locations;
 use siphasher::sip::SipHasher13;
 use std::borrow::Cow;
@@ -43,15 +44,20 @@ fn canonical(value: &str) -> Cow<'_, str> {
     value.into()
 }
 
-/// The term of a *bare value*, which a search finds in any field and ignoring case. Bare values are
+/// The term of a whole value, which a search finds in any field and ignoring case. Such values are
 /// compared as text, so numbers keep their spelling.
 pub fn bare_term(value: &str) -> Term {
     term(b'v', &fold_case(value), None)
 }
 
-/// The term of an event id, a provider id or an event type.
+/// The term of a folded word, in [`Table::Words`].
 pub fn word_term(word: &str) -> Term {
-    term(b'k', "", Some(word))
+    term(b'w', word, None)
+}
+
+/// The term of an event id, a provider id or an event type.
+pub fn key_term(key: &str) -> Term {
+    term(b'k', "", Some(key))
 }
 
 /// The term of a header, with or without its value. The name must be in lower case.
@@ -65,50 +71,72 @@ pub fn field_term(path: &str, value: Option<&str>) -> Term {
     term(b'b', path, value)
 }
 
-/// The terms of an event, sorted. `has_body` is false if the body was too long to be read.
+/// The terms of an event for each of the tables, sorted. `has_body` is false if the body was too
+/// long to be read.
 ///
-/// Credentials are not indexed as bare values. A page of results ends after a fixed number of
-/// candidates (events that have the terms), so an early end would confirm a guessed credential.
+/// Credentials are not indexed as bare values or words. A page of results ends after a fixed number
+/// of candidates (events that have the terms), so an early end would confirm a guessed credential.
 pub fn event_terms(
+    tables: &[Table],
     ids: &[&str],
     event: &EventParts<'_>,
     has_body: bool,
     locations: &Locations,
-) -> Vec<Term> {
+) -> Vec<Vec<Term>> {
+    let credential_fields = locations.credential_fields();
+    with_masked(event, locations, |event, document| {
+        let indexes_body = has_body && document.body_bytes() as i64 <= MAX_INDEXED_BODY;
+        let searchable = SearchableEvent {
+            ids,
+            document,
+            is_credential: &|name| !indexes_body || credential_fields.contains(name),
+            has_credential_in_body: locations.has_credential_in_body(),
+        };
+
+        let of_table = |table: &Table| {
+            let mut terms = Vec::new();
+            let is_complete = match table {
+                Table::Words => {
+                    searchable.each_word(&mut |word| terms.push(word_term(word)));
+                    indexes_body
+                }
+                Table::Values => {
+                    searchable.each_whole_value(&mut |value| terms.push(bare_term(value)));
+                    add_keys_and_headers(ids, event, &mut terms);
+                    indexes_body && add_fields(document, &mut terms)
+                }
+            };
+            if !is_complete {
+                terms.push(PARTIAL);
+            }
+
+            terms.sort_unstable();
+            terms.dedup();
+            terms
+        };
+        tables.iter().map(of_table).collect()
+    })
+}
+
+fn add_keys_and_headers(ids: &[&str], event: &EventParts<'_>, terms: &mut Vec<Term>) {
     let types = event
         .event_type
         .into_iter()
         .flat_map(|all| split_types(all).chain([all]));
-    let mut terms: Vec<Term> = ids.iter().copied().chain(types).map(word_term).collect();
-    terms.extend(ids.iter().copied().map(bare_term));
+    terms.extend(ids.iter().copied().chain(types).map(key_term));
 
-    let credential_fields = locations.credential_fields();
-    with_masked(event, locations, |event, document| {
-        for (name, value) in event.headers {
-            let name = String::from_utf8_lossy(name).to_ascii_lowercase();
-            let value = String::from_utf8_lossy(value.trim_ascii());
-            terms.extend([header_term(&name, None), header_term(&name, Some(&value))]);
-        }
+    for (name, value) in event.headers {
+        let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+        let value = String::from_utf8_lossy(value.trim_ascii());
+        terms.extend([header_term(&name, None), header_term(&name, Some(&value))]);
+    }
+}
 
-        let indexes_body = has_body && document.body_bytes() as i64 <= MAX_INDEXED_BODY;
-        let skips_field = |name: &str| !indexes_body || credential_fields.contains(name);
-        document.each_bare_value(&skips_field, &mut |value| {
-            terms.push(bare_term(value));
-            true
-        });
-
-        let is_complete = indexes_body
-            && document.each_value(INDEX_LIMITS, &mut |path, value| {
-                terms.push(field_term(path, None));
-                terms.extend(value.map(|value| field_term(path, Some(value))));
-                true
-            });
-        if !is_complete {
-            terms.push(PARTIAL);
-        }
-    });
-
-    terms.sort_unstable();
-    terms.dedup();
-    terms
+/// Adds the terms of the body's fields. Returns false if it has left some out.
+fn add_fields(document: &Document, terms: &mut Vec<Term>) -> bool {
+    document.each_value(INDEX_LIMITS, &mut |path, value| {
+        terms.push(field_term(path, None));
+        terms.extend(value.map(|value| field_term(path, Some(value))));
+        true
+    })
 }

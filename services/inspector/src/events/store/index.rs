@@ -1,13 +1,13 @@
 //! Reads and fills the search index. `search/postings.rs` explains its blocks, pieces and slices.
 
-use crate::event_log::store::events::SequenceRange;
+use crate::event_log::store::events::{RangeColumns, SequenceRange};
 use crate::events::search::postings::{
     EventSet, PIECE, Postings, block_end, block_start, without_events,
 };
 use bytes::Bytes;
 use hooks_core::db::event_days::{DaySpan, day_after};
 use hooks_inspector_api::erasure::EventKey;
-use hooks_postgres::{Connection, FromRow, StoreError, query};
+use hooks_postgres::{Connection, FromRow, Query, Sql, StoreError, query};
 use std::collections::BTreeMap;
 
 /// Once a block's pieces have more bytes than this, they are divided into slices, because every
@@ -18,6 +18,71 @@ const MAX_PIECE_BYTES: i64 = 256 * 1024;
 const LOCK_KEY: i64 = 7_523_094_288_207_667_817;
 /// How long an erasure waits for that lock, as a value of `lock_timeout`.
 const LOCK_TIMEOUT: &str = "20s";
+
+/// The two tables of the index, which have the same layout.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Table {
+    /// `search_terms`, with whole values, fields, headers, ids and types.
+    Values,
+    /// `search_words`, with the words of values.
+    Words,
+}
+
+impl Table {
+    pub const ALL: [Self; 2] = [Self::Values, Self::Words];
+
+    /// Makes a query for [`Self::Values`] use the statement `for_words` if this is the other table.
+    fn choose(self, mut query: Query<'_>, for_words: Sql) -> Query<'_> {
+        if self == Self::Words {
+            query.sql = for_words;
+        }
+        query
+    }
+}
+
+/// The size of a source's pieces between two sequences.
+macro_rules! piece_bytes {
+    ($table:literal) => {
+        concat!(
+            "select coalesce(sum(octet_length(terms)), 0) as bytes from hooks_relay.",
+            $table,
+            "
+             where source = $source and slice = -1 and last_sequence >= $first
+                 and last_sequence <= $last"
+        )
+    };
+}
+
+/// Removes and returns a source's pieces between two sequences, to divide them into slices.
+macro_rules! take_pieces {
+    ($table:literal) => {
+        concat!(
+            "delete from hooks_relay.",
+            $table,
+            "
+             where source = $source and slice = -1 and last_sequence >= $first
+                 and last_sequence <= $last
+             returning terms"
+        )
+    };
+}
+
+/// The rows with the numbers `$slices` of the blocks that overlap the ranges. A row is stored under
+/// its last sequence, which can lie anywhere in its block.
+macro_rules! read {
+    ($table:literal) => {
+        concat!(
+            "select index_row.source, index_row.slice, index_row.last_sequence, index_row.terms
+             from unnest($sources::text[], $after_sequences::bigint[], $last_sequences::bigint[])
+                 as request (source, after, last)
+             cross join unnest($slices::smallint[]) as part (slice)
+             cross join lateral (
+                 select * from hooks_relay.", $table, "
+                 where source = request.source and slice = part.slice
+                     and last_sequence > request.after and last_sequence <= (request.last | 1023)
+                 offset 0) as index_row")
+    };
+}
 
 hooks_postgres::statements! {
     /// Tries to take the indexer's lock, and turns off synchronous commit.
@@ -50,18 +115,12 @@ hooks_postgres::statements! {
              and received_at < $day_end
          order by sequence limit $limit";
 
-    /// The size of a source's pieces between two sequences.
-    PIECE_BYTES =
-        "select coalesce(sum(octet_length(terms)), 0) as bytes from hooks_relay.search_terms
-         where source = $source and slice = -1 and last_sequence >= $first
-             and last_sequence <= $last";
-
-    /// Removes and returns a source's pieces between two sequences, to divide them into slices.
-    TAKE_PIECES =
-        "delete from hooks_relay.search_terms
-         where source = $source and slice = -1 and last_sequence >= $first
-             and last_sequence <= $last
-         returning terms";
+    PIECE_BYTES = piece_bytes!("search_terms");
+    WORD_PIECE_BYTES = piece_bytes!("search_words");
+    TAKE_PIECES = take_pieces!("search_terms");
+    TAKE_WORD_PIECES = take_pieces!("search_words");
+    READ = read!("search_terms");
+    READ_WORDS = read!("search_words");
 
     /// Adds a piece, or the slices of a block.
     ADD =
@@ -69,6 +128,24 @@ hooks_postgres::statements! {
          select $source, slice, $last, terms, 3
          from unnest($slices::smallint[], $terms::bytea[]) as new_row (slice, terms)
          on conflict do nothing";
+
+    ADD_WORDS =
+        "insert into hooks_relay.search_words (source, slice, last_sequence, terms)
+         select $source, slice, $last, terms
+         from unnest($slices::smallint[], $terms::bytea[]) as new_row (slice, terms)
+         on conflict do nothing";
+
+    /// The last event of a block whose words are indexed, or else the sequence before the block.
+    WORDS_OF_BLOCK =
+        "select coalesce(max(last_sequence), $first::bigint - 1) as indexed
+         from hooks_relay.search_words
+         where source = $source and slice in (-1, 0) and last_sequence >= $first
+             and last_sequence <= $last";
+
+    /// Removes the mark of a block whose words were not all indexed.
+    FINISH_BLOCK =
+        "delete from hooks_relay.search_words
+         where source = $source and slice = -2 and last_sequence = $last";
 
     /// All pieces and slices of a source between two sequences.
     BLOCK_PARTS =
@@ -83,34 +160,6 @@ hooks_postgres::statements! {
              as replacement (slice, last_sequence, terms)
          where index_row.source = $source and index_row.slice = replacement.slice
              and index_row.last_sequence = replacement.last_sequence";
-
-    /// For each source and sequence, the last indexed sequence in its block or in an earlier one,
-    /// or 0. `| 1023` gives the end of a block.
-    INDEXED =
-        "select coalesce((
-             select max(newest.last_sequence)
-             from unnest('{-1,0}'::smallint[]) as part (slice)
-             cross join lateral (
-                 select index_row.last_sequence from hooks_relay.search_terms as index_row
-                 where index_row.source = request.source and index_row.slice = part.slice
-                     and index_row.last_sequence <= (request.last | 1023)
-                 order by index_row.last_sequence desc
-                 limit 1) newest), 0) as indexed
-         from unnest($sources::text[], $last_sequences::bigint[])
-             with ordinality as request (source, last, ordinal)
-         order by ordinal";
-
-    /// The rows with the numbers `$slices` of the blocks that overlap the ranges. A row is stored
-    /// under its last sequence, which can be up to 1,023 after the end of the range.
-    READ =
-        "select index_row.source, index_row.slice, index_row.last_sequence, index_row.terms
-         from unnest($sources::text[], $after_sequences::bigint[], $last_sequences::bigint[])
-             as request (source, after, last)
-         cross join unnest($slices::smallint[]) as part (slice)
-         join hooks_relay.search_terms as index_row
-             on index_row.source = request.source and index_row.slice = part.slice
-             and index_row.last_sequence > request.after
-             and index_row.last_sequence <= request.last + 1023";
 }
 
 /// Takes the indexer's lock for this transaction. Returns false if another process has it.
@@ -122,13 +171,17 @@ pub(crate) async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
 #[derive(Debug, FromRow)]
 pub struct IndexBacklog {
     pub source: String,
-    /// The last sequence in the index, or 0.
-    pub indexed: i64,
+    /// The sequence after which [`Table::Values`] continues.
+    pub indexed_terms: i64,
+    /// The sequence after which [`Table::Words`] continues.
+    pub indexed_words: i64,
+    /// The end of the newest block that is marked as lacking words, by an upgrade or an erasure.
+    pub unfinished_block: Option<i64>,
     /// The last sequence in the log.
     pub newest: i64,
 }
 
-/// The sources whose index is behind. Each source costs two index look-ups.
+/// The sources whose index is behind. Each source costs five index look-ups.
 pub(crate) async fn backlogs(db: &Connection) -> Result<Vec<IndexBacklog>, StoreError> {
     let source: Option<&str> = None;
     Ok(db.poll_list(query!(BEHIND { source })).await?)
@@ -140,6 +193,31 @@ pub(crate) async fn backlog(
     source: &str,
 ) -> Result<Option<IndexBacklog>, StoreError> {
     Ok(db.find(query!(BEHIND { source })).await?)
+}
+
+/// The sequence after which the words of the block that ends at `last` have yet to be indexed.
+pub(crate) async fn indexed_words(
+    db: &Connection,
+    source: &str,
+    last: i64,
+) -> Result<i64, StoreError> {
+    let first = block_start(last);
+    let query = query!(WORDS_OF_BLOCK {
+        source,
+        first,
+        last
+    });
+    Ok(db.value(query).await?)
+}
+
+/// Records that the block that ends at `last` no longer lacks words.
+pub(crate) async fn finish_block(
+    db: &Connection,
+    source: &str,
+    last: i64,
+) -> Result<(), StoreError> {
+    db.run(query!(FINISH_BLOCK { source, last })).await?;
+    Ok(())
 }
 
 /// The data of an event that the index needs.
@@ -188,6 +266,7 @@ pub(crate) async fn page(
 /// It is public because the tests at scale fill the index with it.
 pub async fn add(
     db: &Connection,
+    table: Table,
     source: &str,
     last: i64,
     mut postings: Postings,
@@ -199,11 +278,11 @@ pub async fn add(
         first,
         last
     });
-    let stored_bytes: i64 = db.value(query).await?;
+    let stored_bytes: i64 = db.value(table.choose(query, WORD_PIECE_BYTES)).await?;
 
     let is_block_complete = last == block_end(last);
     if !is_block_complete && stored_bytes + piece.len() as i64 <= MAX_PIECE_BYTES {
-        return insert(db, source, last, &[PIECE], &[piece]).await;
+        return insert(db, table, source, last, &[PIECE], &[piece]).await;
     }
 
     // Replace the pieces of the block with slices.
@@ -212,18 +291,19 @@ pub async fn add(
         first,
         last
     });
-    let pieces = db.rows(query).await?;
+    let pieces = db.rows(table.choose(query, TAKE_WORD_PIECES)).await?;
     for row in pieces {
         postings.add_stored(row.try_get("terms")?);
     }
     let terms = postings.slices();
     let slices: Vec<i16> = (0..).take(terms.len()).collect();
-    insert(db, source, last, &slices, &terms).await
+    insert(db, table, source, last, &slices, &terms).await
 }
 
 /// Writes one row for each slice number and its terms.
 async fn insert(
     db: &Connection,
+    table: Table,
     source: &str,
     last: i64,
     slices: &[i16],
@@ -235,11 +315,12 @@ async fn insert(
         last,
         terms
     });
-    db.run(query).await?;
+    db.run(table.choose(query, ADD_WORDS)).await?;
     Ok(())
 }
 
-/// Removes all entries of these events. Call this in the transaction that erases them.
+/// Removes the entries of these events from [`Table::Values`]. Call this in the transaction that
+/// erases them, in which `erase_events()` removes their words.
 ///
 /// It holds the indexer's lock until the commit. So the indexer has either written the entries
 /// already, and they are removed here, or it reads the events afterwards and finds them erased.
@@ -314,38 +395,6 @@ async fn lock(db: &Connection) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Shortens each of the `ranges` to its indexed events, and returns the unindexed remainders. Empty
-/// ranges are dropped from both lists.
-pub(crate) async fn split_off_unindexed(
-    db: &Connection,
-    ranges: &mut Vec<SequenceRange>,
-) -> Result<Vec<SequenceRange>, StoreError> {
-    let sources: Vec<&str> = ranges.iter().map(|range| range.source.as_str()).collect();
-    let last_sequences: Vec<i64> = ranges.iter().map(|range| range.last).collect();
-    let query = query!(INDEXED {
-        sources,
-        last_sequences
-    });
-    let rows = db.rows(query).await?;
-
-    let mut rest = Vec::new();
-    for (range, row) in ranges.iter_mut().zip(rows) {
-        let indexed = row
-            .try_get::<_, i64>("indexed")?
-            .clamp(range.after, range.last);
-        if indexed < range.last {
-            rest.push(SequenceRange {
-                after: indexed,
-                ..range.clone()
-            });
-        }
-        range.last = indexed;
-    }
-
-    ranges.retain(|range| range.after < range.last);
-    Ok(rest)
-}
-
 /// A piece or a slice: the terms of some events of a block.
 #[derive(Debug, FromRow)]
 pub struct IndexRow {
@@ -358,18 +407,16 @@ pub struct IndexRow {
 /// The rows with these slice numbers of the blocks that overlap the ranges.
 pub(crate) async fn read(
     db: &Connection,
+    table: Table,
     ranges: &[SequenceRange],
     slices: &[i16],
 ) -> Result<Vec<IndexRow>, StoreError> {
-    let sources: Vec<&str> = ranges.iter().map(|range| range.source.as_str()).collect();
-    let after: Vec<i64> = ranges.iter().map(|range| range.after).collect();
-    let last: Vec<i64> = ranges.iter().map(|range| range.last).collect();
-
+    let columns = RangeColumns::of(ranges);
     let query = query!(READ {
-        sources,
-        after_sequences: after,
-        last_sequences: last,
+        sources: columns.sources,
+        after_sequences: columns.after,
+        last_sequences: columns.last,
         slices
     });
-    Ok(db.list(query).await?)
+    Ok(db.list(table.choose(query, READ_WORDS)).await?)
 }

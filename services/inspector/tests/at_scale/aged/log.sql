@@ -18,6 +18,9 @@ where sequence % 1024 = 1023
 union all
 select source, -1, last_sequence, '', 3 from source_heads where last_sequence > 0;
 
+insert into search_words (source, slice, last_sequence, terms)
+select source, slice, last_sequence, terms from search_terms;
+
 insert into samples (series, subject, at, value)
 select 'event_count', source, date_trunc('minute', at) as minute, max(sequence) from fixture.events
 where age <= 4

@@ -32,7 +32,7 @@ pub(super) fn hint(filter: &Filter, samples: &[SampleEvent]) -> Option<Hint> {
 }
 
 /// Says how to look for a value in a string with JSON. Both arguments are in the short form.
-pub(super) fn advice(field: &str, value: Option<&str>) -> Hint {
+fn advice(field: &str, value: Option<&str>) -> Hint {
     let search = format!("{field}*={}", value.unwrap_or("TEXT"));
     Hint {
         text: format!(

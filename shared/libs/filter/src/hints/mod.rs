@@ -3,14 +3,13 @@
 
 mod built_in;
 mod json_string;
-mod partial_value;
 
 use crate::document::{Document, WalkLimits, split_types};
 use crate::field::Field;
 use crate::filter::Filter;
 use crate::search::{EventSearch, fold_case};
 use crate::shadow::is_built_in;
-use crate::short::{FieldTest, Operator, Term, write_value};
+use crate::short::{FieldTest, Operator, Term};
 use std::collections::BTreeSet;
 
 /// The maximum number of a search's conditions that are checked. Each costs a pass over all
@@ -111,8 +110,6 @@ enum Relation {
     HasOtherValue,
     /// The field's path ends with the searched path, but the field has another value.
     HasLongerPath,
-    /// The field is a string with JSON, which may contain the value in other events.
-    HoldsJson,
 }
 
 impl Filter {
@@ -139,7 +136,6 @@ impl EventSearch {
 
         let mut hints = self.condition_hints(recent);
         hints.extend(self.phrase_hint());
-        hints.extend(self.value_hint(&recent.samples));
 
         // If no event has a type, the encoding may be hiding the type too, as in a wrapped Pub/Sub
         // message.
@@ -168,35 +164,20 @@ impl EventSearch {
         hints
     }
 
-    /// The same search with its bare words as one value: `"Ada Lovelace"`, or `name="Ada Lovelace"`
+    /// The same search with its bare word as the end of a condition's value: `name="Ada Lovelace"`
     /// for `name=Ada Lovelace`. None if it has no words that may belong together.
     pub fn as_phrase(&self) -> Option<String> {
         let words: Vec<&str> = self.text().split_whitespace().collect();
         match self.values() {
-            [] => None,
             [value] => continued_value(&words, value),
-            [first, .., last] => {
-                let start = words.iter().position(|word| word == first)?;
-                let end = words.iter().rposition(|word| word == last)? + 1;
-                let phrase = write_value(&words.get(start..end)?.join(" "));
-                let text = [&words[..start], &[&phrase], &words[end..]]
-                    .concat()
-                    .join(" ");
-
-                // Parse it, to be sure that the phrase has not swallowed a condition.
-                let parsed = Self::parse(&text).ok()?;
-                (parsed.values().len() == 1 && parsed.conditions() == self.conditions())
-                    .then_some(text)
-            }
+            _ => None,
         }
     }
 
     fn phrase_hint(&self) -> Option<Hint> {
         let search = self.as_phrase()?;
         Some(Hint {
-            text: format!(
-                "Each word must be a whole value. For one value with spaces, search for `{search}`."
-            ),
+            text: format!("A field's value with spaces needs quotes. Search for `{search}`."),
             search: Some(search),
         })
     }
@@ -263,29 +244,6 @@ impl EventSearch {
             ))),
             _ => None,
         }
-    }
-
-    /// Bare values must match a field's whole value, so this suggests `field*=text` for the fields
-    /// that contain the text, or that hold JSON which might contain it.
-    fn value_hint(&self, samples: &[SampleEvent]) -> Option<Hint> {
-        let text = self.values().join(" ");
-        if text.is_empty() {
-            return None;
-        }
-
-        let closest = closest_field(samples, |_, value| match value? {
-            value if value.eq_ignore_ascii_case(&text) => Some(Relation::Satisfies),
-            value if is_json(value) => Some(Relation::HoldsJson),
-            _ => None,
-        });
-        if matches!(closest, Some((Relation::Satisfies, _))) {
-            return None;
-        }
-
-        partial_value::hint(&text, self.filter(), samples).or_else(|| {
-            let (_, field) = closest?;
-            Some(json_string::advice(&field, Some(&write_value(&text))))
-        })
     }
 }
 
@@ -419,10 +377,6 @@ fn is_encoded_json(value: &str) -> bool {
     value.starts_with("eyJ") || value.starts_with("ewog")
 }
 
-fn is_json(value: &str) -> bool {
-    value.starts_with("{\"") && value.ends_with('}')
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -514,9 +468,6 @@ mod tests {
                 "type=a data.object.currency^=j",
             ),
             ("id=in_1", INVOICE, "data.object.id=in_1"),
-            ("Lovelace", INVOICE, "data.object.name*=Lovelace"),
-            ("Ada Lovelace", INVOICE, "\"Ada Lovelace\""),
-            ("ada@example.com", BOUNCE, "Message*=ada@example.com"),
             (
                 "Message.bounce.kind=Permanent",
                 BOUNCE,
@@ -525,19 +476,6 @@ mod tests {
         ] {
             assert_eq!(suggestions(text, body), [expected], "{text}");
         }
-    }
-
-    #[test]
-    fn part_of_a_value_is_searched_in_every_field_and_keeps_other_conditions() {
-        let body =
-            r#"{"name": "Ada Lovelace", "mail": "ada.lovelace@example.com", "token": "lovelace1"}"#;
-        let expected = r#"{"$and":[{"type":"a"},{"$or":[{"body":{"mail":{"$in":"lovelace"}}},{"body":{"name":{"$in":"Lovelace"}}}]}]}"#;
-
-        assert_eq!(suggestions("LOVELACE type=a", body), [expected]);
-        assert_eq!(
-            suggestions("müller", r#"{"name": "JÖRG MÜLLER"}"#),
-            ["name*=MÜLLER"]
-        );
     }
 
     #[test]
@@ -576,13 +514,9 @@ mod tests {
     }
 
     #[test]
-    fn only_words_in_a_row_are_a_phrase() {
+    fn only_a_word_after_a_condition_continues_its_value() {
         for (text, phrase) in [
-            ("Smith and Sons", Some(r#""Smith and Sons""#)),
-            (
-                "type=a Ada  Lovelace n>1",
-                Some(r#"type=a "Ada Lovelace" n>1"#),
-            ),
+            ("Ada Lovelace", None),
             ("name=Ada Lovelace n>1", Some(r#"name="Ada Lovelace" n>1"#)),
             ("currency=eur cus_123", None),
             ("Ada type=a Lovelace", None),

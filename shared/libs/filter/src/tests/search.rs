@@ -15,6 +15,7 @@ fn finds(search: &str, content_type: &str, body: &str) -> bool {
         ids: &["evt_1"],
         document: &document,
         is_credential: &|name| name == "pin",
+        has_credential_in_body: false,
     };
 
     EventSearch::parse(search).expect(search).matches(&event)

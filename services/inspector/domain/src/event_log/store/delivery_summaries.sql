@@ -45,7 +45,8 @@ from (
                 and delivery.cancelled_by_script is not true
         ) as undelivered
     from (
-        select source, array_agg(sequence) as sequences
+        select source, array_agg(sequence) as sequences, min(sequence) as first,
+            max(sequence) as last, count(*) / 4 as few
         from unnest($sources::text[], $sequences::bigint[]) as event_key (source, sequence)
         group by source
     ) by_source
@@ -72,6 +73,20 @@ from (
         from hooks_relay.cancelled_backlogs
         where subscription_id = subscription.id
     ) skipped
+    -- A filter often gives a subscription only a few of the events. If it has passed them all, it
+    -- counts only where it has a delivery, so the others need no look-up.
+    cross join lateral (
+        select case when subscription.filter is not null and cursor_row.cursor >= by_source.last
+            and skipped.ranges is null and not subscription.has_unreadable
+        then array(
+            select sequence from hooks_relay.deliveries
+            where subscription_id = subscription.id and source = by_source.source
+                and sequence between by_source.first and by_source.last
+            order by sequence
+            limit by_source.few + 1)
+        end as sequences
+        offset 0
+    ) nearby
     cross join lateral (
         select by_source.source, listed.sequence,
             listed.sequence <@ any(skipped.ranges) as is_skipped,
@@ -80,7 +95,14 @@ from (
                 where subscription_id = subscription.id and sequence = listed.sequence
                 offset 0
             ) as is_unreadable
-        from unnest(by_source.sequences) as listed (sequence)
+        from unnest(
+            case when cardinality(nearby.sequences) <= by_source.few
+                then array(
+                    select sequence from unnest(nearby.sequences) as sequence
+                    where sequence = any(by_source.sequences))
+                else by_source.sequences
+            end
+        ) as listed (sequence)
         offset 0
     ) requested
     left join lateral (

@@ -17,7 +17,8 @@ use time::OffsetDateTime;
 hooks_postgres::statements! {
     RANGES = include_str!("ranges.sql");
     LIST = include_str!("list.sql");
-    SEARCH = include_str!("search.sql");
+    CONTENTS = include_str!("contents.sql");
+    IN_STATES = include_str!("in_states.sql");
     NEWEST = include_str!("newest.sql");
     OLDEST = include_str!("oldest.sql");
     LAST_BEFORE = include_str!("last_before.sql");
@@ -130,6 +131,11 @@ impl ListPosition {
         }
     }
 
+    /// A key that sorts rows as their positions would, without copying them.
+    pub fn key_of(row: &EventRow) -> impl Ord + use<'_> {
+        list_key(row.received_at, &row.source, row.sequence)
+    }
+
     /// Whether the list shows this event above the other one.
     pub fn is_before(&self, other: &Self) -> bool {
         self < other
@@ -139,9 +145,13 @@ impl ListPosition {
 /// Sorts positions in list order, so a position that is shown higher up compares as less.
 impl Ord for ListPosition {
     fn cmp(&self, other: &Self) -> Ordering {
-        let own = (Reverse(self.at), &self.source, Reverse(self.sequence));
-        own.cmp(&(Reverse(other.at), &other.source, Reverse(other.sequence)))
+        let own = list_key(self.at, &self.source, self.sequence);
+        own.cmp(&list_key(other.at, &other.source, other.sequence))
     }
+}
+
+fn list_key(at: OffsetDateTime, source: &str, sequence: i64) -> impl Ord + use<'_> {
+    (Reverse(at), source, Reverse(sequence))
 }
 
 impl PartialOrd for ListPosition {
@@ -161,11 +171,13 @@ pub struct DayFilter<'a> {
     pub from: Option<OffsetDateTime>,
     /// Only events received before this time.
     pub until: Option<OffsetDateTime>,
-    /// Only events that the list shows below this position.
-    pub below: Option<&'a ListPosition>,
+    /// Only events that the list shows below this position, which lies in the day or before it.
+    pub position: Option<&'a ListPosition>,
+    /// Whether the list begins with the oldest event.
+    pub oldest_first: bool,
 }
 
-/// A range of one source's events on one day, from `after` (exclusive) to `last` (inclusive).
+/// A range of one source's events, from `after` (exclusive) to `last` (inclusive).
 #[derive(Debug, Clone, FromRow)]
 pub struct SequenceRange {
     /// Name of the source.
@@ -174,6 +186,46 @@ pub struct SequenceRange {
     pub after: i64,
     /// The last sequence of the range.
     pub last: i64,
+}
+
+impl SequenceRange {
+    /// The range with these sequences.
+    pub fn new(source: &str, sequences: RangeInclusive<i64>) -> Self {
+        Self {
+            source: source.to_owned(),
+            after: sequences.start() - 1,
+            last: *sequences.end(),
+        }
+    }
+
+    /// Whether the sequence lies in the range.
+    pub fn contains(&self, sequence: i64) -> bool {
+        self.after < sequence && sequence <= self.last
+    }
+}
+
+/// Ranges as three arrays, for a statement that unnests them.
+#[derive(Debug)]
+pub struct RangeColumns<'a> {
+    /// The source of each range.
+    pub sources: Vec<&'a str>,
+    /// The sequence before each range.
+    pub after: Vec<i64>,
+    /// The last sequence of each range.
+    pub last: Vec<i64>,
+}
+
+impl<'a> RangeColumns<'a> {
+    /// Takes the ranges apart.
+    pub fn of(ranges: impl IntoIterator<Item = &'a SequenceRange>) -> Self {
+        let parts = |range: &'a SequenceRange| (range.source.as_str(), range.after, range.last);
+        let (sources, after, last) = ranges.into_iter().map(parts).collect();
+        Self {
+            sources,
+            after,
+            last,
+        }
+    }
 }
 
 /// Finds each source's range of sequences that the filter selects. Sources without such events are
@@ -193,9 +245,10 @@ pub async fn ranges(
             day_end: filter.day.end(),
             from: filter.from,
             until: filter.until,
-            position_at: filter.below.map(|position| position.at),
-            position_source: filter.below.map(|position| &position.source),
-            position_sequence: filter.below.map(|position| position.sequence)
+            oldest_first: filter.oldest_first,
+            position_at: filter.position.map(|position| position.at),
+            position_source: filter.position.map(|position| &position.source),
+            position_sequence: filter.position.map(|position| position.sequence)
         }))
         .await?;
 
@@ -203,31 +256,72 @@ pub async fn ranges(
     Ok(ranges)
 }
 
-/// Lists the newest events in these ranges of a day.
+/// Lists the oldest or the newest events in each of these ranges of a day, up to the number that
+/// comes with the range. The result has no order.
 ///
 /// # Errors
 /// If a statement fails.
 pub async fn list(
     db: &Connection,
     day: Day,
-    ranges: &[SequenceRange],
-    limit: i64,
+    ranges: &[(SequenceRange, i64)],
+    oldest_first: bool,
 ) -> Result<Vec<EventRow>, StoreError> {
-    let sources: Vec<&str> = ranges.iter().map(|range| range.source.as_str()).collect();
-    let after_sequences: Vec<i64> = ranges.iter().map(|range| range.after).collect();
-    let last_sequences: Vec<i64> = ranges.iter().map(|range| range.last).collect();
+    if ranges.is_empty() {
+        return Ok(Vec::new());
+    }
 
-    let events = db
-        .list(query!(LIST {
-            sources,
-            after_sequences,
-            last_sequences,
-            day_start: day.start(),
-            day_end: day.end(),
-            limit
-        }))
-        .await?;
-    Ok(events)
+    let columns = RangeColumns::of(ranges.iter().map(|(range, _)| range));
+    let limits: Vec<i64> = ranges.iter().map(|(_, limit)| *limit).collect();
+    let (day_start, day_end) = (day.start(), day.end());
+    let query = query!(LIST {
+        sources: columns.sources,
+        after_sequences: columns.after,
+        last_sequences: columns.last,
+        limits,
+        oldest_first,
+        day_start,
+        day_end
+    });
+    Ok(db.list(query).await?)
+}
+
+/// Which deliveries [`in_states`] looks for.
+#[derive(Debug, Clone, Copy)]
+pub struct DeliveryStates {
+    /// Those that were given up.
+    pub failed: bool,
+    /// Those that are pending or being sent.
+    pub open: bool,
+    /// The events that a subscription has not reached.
+    pub backlog: bool,
+    /// The events that a filter could not read.
+    pub unreadable: bool,
+}
+
+/// Up to `limit` ranges with the events of these sources that have a delivery in one of the states.
+/// The ranges may overlap.
+///
+/// # Errors
+/// If a statement fails.
+pub async fn in_states(
+    db: &Connection,
+    sources: &[String],
+    subscription_id: Option<&SubscriptionId>,
+    states: DeliveryStates,
+    limit: i64,
+) -> Result<Vec<SequenceRange>, StoreError> {
+    let query = query!(IN_STATES {
+        sources,
+        subscription_id,
+        failed: states.failed,
+        open: states.open,
+        backlog: states.backlog,
+        unreadable: states.unreadable,
+        max_sequence: i64::MAX,
+        limit
+    });
+    Ok(db.list(query).await?)
 }
 
 /// An event that may match a search, with the headers and body that are needed to check it.
@@ -241,8 +335,6 @@ pub struct SearchHit {
     /// The body, which is empty if it was not read.
     #[from_row(from = "Vec<u8>")]
     pub body: Bytes,
-    /// How many events the statement would have returned without the limit on body bytes.
-    pub found: i64,
 }
 
 impl SearchHit {
@@ -265,37 +357,69 @@ impl SearchHit {
 /// take the total above it.
 const MAX_HIT_BYTES: i64 = 8 << 20;
 
-/// Reads the newest `limit` of a day's `candidates`, which are given by source and sequence.
+/// The first of these events, up to the one whose body takes their total above the limit for one
+/// statement.
+pub fn within_memory_limit(rows: &[EventRow]) -> &[EventRow] {
+    let mut bytes = 0;
+    let last = rows.iter().position(|row| {
+        bytes += row.body_bytes;
+        bytes >= MAX_HIT_BYTES
+    });
+    last.map_or(rows, |last| &rows[..=last])
+}
+
+/// Adds the headers to these events of one day, and their bodies if `with_bodies` is true. Keeps
+/// their order, and leaves out those that are erased or gone.
 ///
 /// # Errors
 /// If a statement fails.
-pub async fn hits(
+pub async fn contents(
     db: &Connection,
-    day: Day,
-    candidates: &[(String, i64)],
-    limit: i64,
+    rows: &[EventRow],
     with_bodies: bool,
 ) -> Result<Vec<SearchHit>, StoreError> {
-    if candidates.is_empty() {
+    let Some(first) = rows.first() else {
         return Ok(Vec::new());
+    };
+    let day = Day::containing(first.received_at);
+
+    // Consecutive events are cheaper to read as a range.
+    let mut keys: Vec<_> = rows.iter().map(|row| (&row.source, row.sequence)).collect();
+    keys.sort_unstable();
+    let runs = keys.chunk_by(|one, next| one.0 == next.0 && one.1 + 1 == next.1);
+    let ranges: Vec<_> = runs
+        .map(|run| SequenceRange::new(run[0].0, run[0].1..=run[run.len() - 1].1))
+        .collect();
+
+    let columns = RangeColumns::of(&ranges);
+    let (day_start, day_end) = (day.start(), day.end());
+    let query = query!(CONTENTS {
+        sources: columns.sources,
+        after_sequences: columns.after,
+        last_sequences: columns.last,
+        day_start,
+        day_end,
+        with_bodies
+    });
+    let stored = db.rows(query).await?;
+    let mut by_key: HashMap<(&str, i64), _> = HashMap::new();
+    for content in &stored {
+        by_key.insert(
+            (content.try_get("source")?, content.try_get("sequence")?),
+            content,
+        );
     }
 
-    let (sources, sequences): (Vec<&str>, Vec<i64>) = candidates
-        .iter()
-        .map(|(source, sequence)| (source.as_str(), sequence))
-        .unzip();
-
-    let hits = db
-        .list(query!(SEARCH {
-            sources,
-            sequences,
-            day_start: day.start(),
-            day_end: day.end(),
-            limit,
-            with_bodies,
-            max_bytes: MAX_HIT_BYTES
-        }))
-        .await?;
+    let mut hits = Vec::new();
+    for row in rows {
+        if let Some(content) = by_key.get(&(row.source.as_str(), row.sequence)) {
+            hits.push(SearchHit {
+                row: row.clone(),
+                headers: content.try_get("headers")?,
+                body: Bytes::copy_from_slice(content.try_get("body")?),
+            });
+        }
+    }
     Ok(hits)
 }
 
@@ -452,7 +576,7 @@ pub async fn subscription_choice(
 }
 
 /// Reads the oldest events of a source that lie in `ranges` and on `day`. The ranges must not
-/// overlap. Headers and bodies are read only if `with_content` is true.
+/// overlap. Also returns whether the limit on bytes has cut the result short.
 ///
 /// # Errors
 /// If a statement fails.
@@ -462,8 +586,7 @@ pub async fn oldest(
     source: &str,
     ranges: &[RangeInclusive<i64>],
     limit: i64,
-    with_content: bool,
-) -> Result<Vec<SearchHit>, StoreError> {
+) -> Result<(Vec<SearchHit>, bool), StoreError> {
     let firsts: Vec<i64> = ranges.iter().map(|range| *range.start()).collect();
     let lasts: Vec<i64> = ranges.iter().map(|range| *range.end()).collect();
     let day_start = day.start();
@@ -475,10 +598,13 @@ pub async fn oldest(
         day_start,
         day_end,
         limit,
-        with_content,
         max_bytes: MAX_HIT_BYTES
     });
-    Ok(db.list(query).await?)
+
+    let rows = db.rows(query).await?;
+    let found: i64 = rows.first().map_or(Ok(0), |row| row.try_get("found"))?;
+    let hits = rows.iter().map(SearchHit::try_from_row);
+    Ok((hits.collect::<Result<_, _>>()?, found > rows.len() as i64))
 }
 
 /// The sequence of a source's last event before `at`, or of its newest event if `at` is None.

@@ -1,9 +1,7 @@
 -- The oldest events in ranges of sequences on one day. Stops when their bodies reach $max_bytes.
 -- `found` is how many there would be without that limit.
 select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method,
-    target, remote_addr, erased_at, body_sha256, body_bytes, found,
-    case when $with_content::bool then headers else ''::bytea end as headers,
-    case when $with_content then body else ''::bytea end as body
+    target, remote_addr, erased_at, body_sha256, body_bytes, found, headers, body
 from (
     select oldest.*, count(*) over () as found,
         sum(body_bytes) over (order by sequence) - body_bytes as bytes_before
@@ -24,5 +22,5 @@ from (
         limit $limit
     ) oldest
 ) sized
-where not $with_content or bytes_before < $max_bytes::bigint
+where bytes_before < $max_bytes::bigint
 order by sequence

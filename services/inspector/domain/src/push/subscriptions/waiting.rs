@@ -130,8 +130,9 @@ async fn count(
         };
 
         let _permit = body_memory::large_body_permit().await;
-        let range = [after + 1..=newest];
-        let batch = events::oldest(db, span.day, source, &range, BATCH, true).await?;
+        let range = after + 1..=newest;
+        let ranges = std::slice::from_ref(&range);
+        let (batch, _) = events::oldest(db, span.day, source, ranges, BATCH).await?;
         after = match batch.last() {
             Some(last) => last.row.sequence,
             None => span.last_sequence.unwrap_or(newest),

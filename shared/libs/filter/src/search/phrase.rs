@@ -1,0 +1,59 @@
+//! Finds a bare value as whole words in a longer text.
+
+use super::folding::Folding;
+use super::words::Words;
+use std::ops::Range;
+
+/// A bare value, folded and divided into words.
+#[derive(Debug, Clone)]
+pub(super) struct Phrase {
+    text: String,
+    words: Vec<Range<usize>>,
+}
+
+impl Phrase {
+    pub fn new(value: &str) -> Self {
+        let text = Folding::Strict.fold(value).trim().to_owned();
+        let words = Words::of(&text).collect();
+        Self { text, words }
+    }
+
+    pub fn words(&self) -> impl Iterator<Item = &str> {
+        self.words.iter().map(|word| &self.text[word.clone()])
+    }
+
+    /// Whether the phrase is all of a folded text.
+    pub fn equals(&self, folded: &str) -> bool {
+        folded.trim() == self.text
+    }
+
+    /// Whether a folded text has the phrase, and no word continues it there.
+    pub fn stands_in(&self, folded: &str) -> bool {
+        if self.text.is_empty() {
+            return self.equals(folded);
+        }
+        if !folded.contains(&self.text) {
+            return false;
+        }
+        let Some(first) = self.words.first() else {
+            return true;
+        };
+
+        let mut words = Words::of(folded);
+        while let Some(word) = words.next() {
+            let Some(start) = word.start.checked_sub(first.start) else {
+                continue;
+            };
+            if !folded.as_bytes()[start..].starts_with(self.text.as_bytes()) {
+                continue;
+            }
+
+            let found = [word].into_iter().chain(words.clone());
+            let found = found.map(|word| word.start - start..word.end - start);
+            if found.take(self.words.len()).eq(self.words.iter().cloned()) {
+                return true;
+            }
+        }
+        false
+    }
+}

@@ -1,0 +1,95 @@
+//! Rules out a body without parsing it, because it lacks a word that a match needs.
+//!
+//! Most of a body is plain ASCII, in which a fast search finds the word. Only the few places with
+//! other characters or with `\u` escapes are decoded and folded.
+
+use super::folding::Folding;
+use super::words::is_separator;
+use hooks_input::json::decode_escape;
+use memchr::memmem;
+
+/// How often escapes are decoded: once for the body, and once for JSON inside one of its strings.
+const ESCAPE_LEVELS: usize = 2;
+/// How many bytes are tested at once for being ASCII.
+const CHUNK_BYTES: usize = 64;
+
+/// The text of a body, prepared for [`Self::may_have`].
+pub(super) struct Precheck {
+    upper_case: Vec<u8>,
+    /// The folded forms of the places that are not plain ASCII, separated by spaces.
+    folded_places: String,
+}
+
+impl Precheck {
+    /// `text` is JSON or plain text, but not a form, which has other escapes.
+    pub fn new(text: &[u8]) -> Self {
+        let mut folded_places = String::new();
+        let mut add = |place: &[u8]| add_folded(place, &mut folded_places);
+        each_place(text, find_non_ascii, &mut add);
+        each_place(text, |rest| memmem::find(rest, br"\u"), &mut add);
+
+        Self {
+            upper_case: text.to_ascii_uppercase(),
+            folded_places,
+        }
+    }
+
+    /// False only if no name or value of the body contains this folded word.
+    pub fn may_have(&self, word: &str) -> bool {
+        [&self.upper_case, self.folded_places.as_bytes()]
+            .iter()
+            .any(|text| memmem::find(text, word.as_bytes()).is_some())
+    }
+}
+
+fn find_non_ascii(text: &[u8]) -> Option<usize> {
+    let chunks = text
+        .chunks(CHUNK_BYTES)
+        .position(|chunk| !chunk.is_ascii())?;
+    let start = chunks * CHUNK_BYTES;
+    Some(start + text[start..].iter().position(|byte| !byte.is_ascii())?)
+}
+
+/// Visits the text around each position that `find` returns, up to the separators on both sides.
+/// No word and no escape reaches beyond such a place.
+fn each_place(
+    mut text: &[u8],
+    find: impl Fn(&[u8]) -> Option<usize>,
+    visit: &mut impl FnMut(&[u8]),
+) {
+    let ends_place = |byte: &u8| is_separator(*byte) && *byte != b'\\';
+
+    while let Some(at) = find(text) {
+        let before = text[..at].iter().rposition(ends_place);
+        let length = text[at..].iter().position(ends_place);
+        let (place, rest) = text.split_at(length.map_or(text.len(), |length| at + length));
+
+        visit(&place[before.map_or(0, |separator| separator + 1)..]);
+        text = rest;
+    }
+}
+
+/// Adds the folded forms of a place: as it is written, and after each level of decoding.
+fn add_folded(place: &[u8], folded: &mut String) {
+    let mut place = String::from_utf8_lossy(place);
+    for _ in 0..=ESCAPE_LEVELS {
+        folded.push_str(&Folding::Strict.fold(&place));
+        folded.push(' ');
+        if !place.contains('\\') {
+            return;
+        }
+        place = unescape(&place).into();
+    }
+}
+
+/// Decodes the escapes of JSON. Broken ones stay as they are.
+fn unescape(mut text: &str) -> String {
+    let mut decoded = String::with_capacity(text.len());
+    while let Some(at) = text.find('\\') {
+        let (character, length) = decode_escape(&text.as_bytes()[at..]).unwrap_or(('\\', 1));
+        decoded.push_str(&text[..at]);
+        decoded.push(character);
+        text = &text[at + length..];
+    }
+    decoded + text
+}
