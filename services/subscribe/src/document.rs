@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 /// An event with a longer body counts as large. Filtering it takes milliseconds, so it needs a
 /// thread of its own.
-const LARGE_BODY_BYTES: usize = 64 << 10;
+pub const LARGE_BODY_BYTES: usize = 64 << 10;
 /// An event with a longer stream message counts as large too. This limit is higher, because a
 /// message contains the headers twice, and the body in base64.
 const LARGE_MESSAGE_BYTES: usize = 4 * LARGE_BODY_BYTES;

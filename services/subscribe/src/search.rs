@@ -1,7 +1,7 @@
-//! Scans stored events for those that match a filter or a search. It reads the events one by one,
-//! because the conditions need their headers and bodies, and only the inspector has a search index.
+//! Scans stored events for those that match a filter or a search. It reads every event, because only
+//! the inspector may use the search index.
 
-use crate::document::{document, is_compressed, is_large_body};
+use crate::document::{LARGE_BODY_BYTES, document, is_compressed, is_large_body};
 use crate::frame::{MessageKind, message};
 use crate::store::{self, ListPage, ListedEvent, StoredEvent};
 use futures_util::stream::{self, StreamExt as _};
@@ -14,23 +14,24 @@ use hooks_filter::{
 use hooks_postgres::Connection;
 use hooks_server::body_memory;
 use hooks_subscribe_api::ListQuery;
-use hooks_subscribe_api::export::{OpenLine, open_line};
 use hooks_verify::Locations;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_postgres::Error;
 
 /// How many events and bytes one request checks, and for how long. When a limit is reached, the
 /// client continues with the `next` link.
-const MAX_EVENTS: i64 = 1_000;
+pub const MAX_EVENTS: i64 = 1_000;
 const MAX_BYTES: i64 = 32 << 20;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// The maximum size of the events in one page of an export, which stays in memory until it is sent.
 /// A single event can be larger.
 const MAX_EXPORT_BYTES: i64 = 4 << 20;
+/// How many events one statement reads. It leaves out large bodies.
+const BATCH_EVENTS: usize = 32;
 /// How many statements are sent without waiting for earlier results.
-const PIPELINE_DEPTH: usize = 16;
+const PIPELINE_DEPTH: usize = 2;
 /// How many sample events are read to explain why a search found nothing. One sample per type is
 /// enough, because events of one type mostly have the same fields.
 const MAX_SAMPLES: usize = 30;
@@ -112,7 +113,7 @@ pub struct ScanPage<T> {
 }
 
 /// Turns an event that matches into an item of the page.
-type ToItem<T> = fn(ListedEvent, &Event, &Locations) -> T;
+pub type ToItem<T> = fn(ListedEvent, StoredEvent, &Locations) -> T;
 
 impl<'a> EventScan<'a> {
     /// Prepares a scan by reading the locations of the source's credentials, so that it can mask
@@ -139,7 +140,14 @@ impl<'a> EventScan<'a> {
             return store::list(self.connection, self.source, self.query).await;
         }
 
-        let candidates = candidates(self.connection, self.source, self.query, MAX_BYTES).await?;
+        let candidates = candidates(
+            self.connection,
+            self.source,
+            self.query,
+            MAX_EVENTS,
+            MAX_BYTES,
+        )
+        .await?;
         let page = self
             .collect_matches(candidates, self.query.limit(), |listed, _, _| listed)
             .await?;
@@ -213,17 +221,8 @@ impl<'a> EventScan<'a> {
         Ok(events)
     }
 
-    /// Turns the matching events among those from [`export_candidates`] into lines of an export.
-    pub async fn export(&self, candidates: ListPage) -> Result<ScanPage<OpenLine>, Error> {
-        let limit = self.query.limit.unwrap_or(MAX_EVENTS);
-        self.collect_matches(candidates, limit, |_, event, locations| {
-            open_line(event, locations)
-        })
-        .await
-    }
-
     /// Checks the candidates in order, until `limit` of them match or [`TIME_LIMIT`] has passed.
-    async fn collect_matches<T: Send + 'static>(
+    pub async fn collect_matches<T: Send + 'static>(
         &self,
         candidates: ListPage,
         limit: i64,
@@ -231,17 +230,28 @@ impl<'a> EventScan<'a> {
     ) -> Result<ScanPage<T>, Error> {
         let mut items = Vec::new();
         let started = Instant::now();
-        let mut checks = stream::iter(candidates.events)
-            .map(async |candidate| (candidate.sequence, self.check(candidate, convert).await))
+        let last = candidates.events.last().map(|event| event.sequence);
+        let day = |event: &ListedEvent| Day::containing(event.received_at);
+        let batches: Vec<Vec<ListedEvent>> = (candidates.events)
+            .chunk_by(|one, next| day(one) == day(next))
+            .flat_map(|of_day| of_day.chunks(BATCH_EVENTS).map(<[_]>::to_vec))
+            .collect();
+        let mut batches = stream::iter(batches)
+            .map(|batch| self.read_batch(batch))
             .buffered(PIPELINE_DEPTH);
 
-        while let Some((sequence, item)) = checks.next().await {
-            items.extend(item?);
-            if items.len() as i64 == limit || started.elapsed() > TIME_LIMIT {
-                return Ok(ScanPage {
-                    items,
-                    next_cursor: Some(sequence),
-                });
+        while let Some(batch) = batches.next().await {
+            for (listed, stored) in batch? {
+                let sequence = listed.sequence;
+                items.extend(self.check(listed, stored, convert).await?);
+
+                let is_over = items.len() as i64 == limit || started.elapsed() > TIME_LIMIT;
+                if is_over && Some(sequence) != last {
+                    return Ok(ScanPage {
+                        items,
+                        next_cursor: Some(sequence),
+                    });
+                }
             }
         }
 
@@ -251,29 +261,46 @@ impl<'a> EventScan<'a> {
         })
     }
 
-    /// Reads an event, and converts it into an item if it matches.
+    /// Reads events of one day, without their large bodies. Leaves out those that were deleted or
+    /// erased since they were listed.
+    async fn read_batch(
+        &self,
+        batch: Vec<ListedEvent>,
+    ) -> Result<Vec<(ListedEvent, StoredEvent)>, Error> {
+        let sequences: Vec<i64> = batch.iter().map(|event| event.sequence).collect();
+        let day = Day::containing(batch[0].received_at);
+        let max_bytes = LARGE_BODY_BYTES as i64;
+        let found = store::events(self.connection, self.source, &sequences, day, max_bytes).await?;
+
+        let found = found.into_iter().map(|one| (one.event.sequence, one));
+        let mut found: HashMap<i64, StoredEvent> = found.collect();
+        let with_content = |listed: ListedEvent| {
+            let stored = found.remove(&listed.sequence)?;
+            Some((listed, stored))
+        };
+        Ok(batch.into_iter().filter_map(with_content).collect())
+    }
+
+    /// Converts an event from [`Self::read_batch`] into an item if it matches.
     async fn check<T: Send + 'static>(
         &self,
         listed: ListedEvent,
+        mut stored: StoredEvent,
         convert: ToItem<T>,
     ) -> Result<Option<T>, Error> {
-        // A large body needs a permit, which limits how many of them are in memory.
+        // A large or compressed body needs a permit, which limits how many of them are in memory.
+        let is_large = is_large_body(stored.body_bytes);
         let mut permit = None;
-        if is_large_body(listed.body_bytes) {
+        if is_large || is_compressed(&stored.event.headers) {
             permit = Some(body_memory::large_body_permit().await);
         }
 
-        let day = Day::containing(listed.received_at);
-        let stored =
-            store::event(self.connection, self.source, listed.sequence, day, i64::MAX).await?;
-        // The event may have been deleted or erased since it was listed.
-        let Some(stored) = stored else {
-            return Ok(None);
-        };
-
-        // Only the headers show whether a small body is compressed.
-        if permit.is_none() && is_compressed(&stored.event.headers) {
-            permit = Some(body_memory::large_body_permit().await);
+        if is_large {
+            let day = Day::containing(listed.received_at);
+            match store::body(self.connection, self.source, listed.sequence, day).await? {
+                Some(body) => stored.event.body = body,
+                None => return Ok(None),
+            }
         }
 
         let conditions = self.conditions.clone();
@@ -282,7 +309,7 @@ impl<'a> EventScan<'a> {
             if !conditions.matches(&stored, &locations) {
                 return None;
             }
-            Some(convert(listed, &stored.event, &locations))
+            Some(convert(listed, stored, &locations))
         };
 
         if permit.is_none() {
@@ -297,13 +324,18 @@ impl<'a> EventScan<'a> {
     }
 }
 
-/// Lists the events that the next page of an export will check against its conditions.
+/// Lists the events that the next page with content, such as that of an export, will check.
 pub async fn export_candidates(
     connection: &Connection,
     source: &str,
     query: &ListQuery,
 ) -> Result<ListPage, Error> {
-    candidates(connection, source, query, MAX_EXPORT_BYTES).await
+    let has_conditions = query.q.is_some() || query.filter.is_some();
+    let limit = query
+        .limit
+        .filter(|_| !has_conditions)
+        .unwrap_or(MAX_EVENTS);
+    candidates(connection, source, query, limit, MAX_EXPORT_BYTES).await
 }
 
 /// Lists the next events to check. It stops after the event that takes their total size above
@@ -312,10 +344,11 @@ async fn candidates(
     connection: &Connection,
     source: &str,
     query: &ListQuery,
+    max_events: i64,
     max_bytes: i64,
 ) -> Result<ListPage, Error> {
     let query = ListQuery {
-        limit: Some(MAX_EVENTS),
+        limit: Some(max_events),
         ..query.clone()
     };
     let mut page = store::list(connection, source, &query).await?;

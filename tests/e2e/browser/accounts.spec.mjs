@@ -77,10 +77,10 @@ test("an invited member with one source sees only that source", async ({
 test("times are entered in the user's time zone", async ({ newPage }) => {
   const tokyo = await newPage({ timezoneId: "Asia/Tokyo" });
   await tokyo.goto("/audit");
-  await tokyo.getByLabel("Since").fill("2026-01-02T09:00:00");
+  await tokyo.getByLabel("Since").fill("2026-01-02 9:00");
   await press(tokyo, "Show");
   await tokyo.waitForURL(/from=2026-01-02T00%3A00%3A00/);
-  await expect(tokyo.getByLabel("Since")).toHaveValue(/^2026-01-02T09:00/);
+  await expect(tokyo.getByLabel("Since")).toHaveValue(/^2026-01-02 09:00/);
 });
 
 test("a used invite says so instead of showing the form", async ({ relay, newPage }) => {

@@ -1,6 +1,7 @@
 //! Events are named by their source and number: `demo/2`.
 
 use crate::error::CommandError;
+use crate::output::printable;
 use hooks_inspector_api::erasure::EventKey;
 
 /// Reads the name of an event, such as `demo/2`.
@@ -21,6 +22,20 @@ pub fn parse(text: &str) -> Result<EventKey, CommandError> {
         source: source.to_owned(),
         sequence,
     })
+}
+
+/// The event that an id means. `found` has the newest event with that id in each source.
+pub fn only_one(id: &str, mut found: Vec<EventKey>) -> Result<Option<EventKey>, CommandError> {
+    if found.len() <= 1 {
+        return Ok(found.pop());
+    }
+
+    let names: Vec<String> = found.iter().map(EventKey::to_string).collect();
+    Err(CommandError::usage(format!(
+        "several sources have an event with the id `{}`, so name one of these: {}",
+        printable(id),
+        names.join(", ")
+    )))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ mod tests;
 pub mod value;
 
 pub use config_file::ConfigFile;
-pub use data::read_data;
+pub use data::{BODY_LIMIT, read_data};
 pub use filter::Where;
 pub use global::Global;
 pub use new_secret::NewSecret;

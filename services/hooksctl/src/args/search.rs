@@ -2,6 +2,12 @@
 
 use crate::error::{CommandError, Exit, ExitExt as _};
 use hooks_filter::EventSearch;
+use hooks_inspector_api::events::SearchQuery;
+use hooks_subscribe_api::ListQuery;
+use std::io::{BufRead as _, Read as _};
+
+/// How much is read for `--containing -`. The inspector has a lower limit for the text itself.
+const MAX_LINE_BYTES: usize = 64 << 10;
 
 /// A source, and a search in the syntax of the console or a text to scan for.
 #[derive(Debug, clap::Args)]
@@ -11,15 +17,18 @@ pub struct SearchArgs {
     /// A first argument that cannot be a name, such as ada@example.com, starts the search. To
     /// search all sources for a word such as cus_123, use --search.
     source: Option<String>,
-    /// A whole value, or a condition such as body.amount>=1000
+    /// A word, or a condition such as body.amount>=1000
     #[arg(value_name = "SEARCH")]
     words: Vec<String>,
     /// The same search as an option
     ///
-    /// Values, a filter in the short form, or both: 'cus_123 type=invoice.paid'. Or a filter in
+    /// Words, a filter in the short form, or both: 'cus_123 type=invoice.paid'. Or a filter in
     /// JSON.
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
+    /// A word must be the whole value of a field
+    #[arg(long, conflicts_with = "containing", hide_short_help = true)]
+    whole_values: bool,
     /// Events with this address, id or word; - reads it
     ///
     /// Finds the same events as `events erase --containing`. It sees unmasked headers, so only
@@ -80,6 +89,7 @@ impl SearchArgs {
         let text = self.search.clone().unwrap_or_else(|| words.join(" "));
         let search =
             EventSearch::parse(&text).map_err(|errors| CommandError::usage(errors.to_string()))?;
+        let search = search.with_whole_values(self.whole_values);
 
         Ok(EventSelection {
             source,
@@ -97,6 +107,25 @@ fn could_be_source_name(word: &str) -> bool {
 }
 
 impl EventSelection {
+    /// The source and the search, as parameters for the inspector.
+    pub fn inspector_query(&self) -> SearchQuery {
+        SearchQuery {
+            source: self.source.clone(),
+            q: self.text.clone(),
+            whole_values: self.search.wants_whole_values().then_some(true),
+            ..SearchQuery::default()
+        }
+    }
+
+    /// The search, as parameters for the subscribe service.
+    pub fn subscribe_query(&self) -> ListQuery {
+        ListQuery {
+            q: self.text.clone(),
+            whole_values: self.search.wants_whole_values(),
+            ..ListQuery::default()
+        }
+    }
+
     /// Suggests `--search` if the source was not found, because the user may have meant the first
     /// argument as a value to search for.
     pub fn explain(&self, error: anyhow::Error) -> anyhow::Error {
@@ -112,11 +141,15 @@ impl EventSelection {
 }
 
 /// Reads the text of `--containing`. `-` stands for a line of standard input.
-pub fn read_containing(option: Option<&str>) -> std::io::Result<Option<String>> {
+pub fn read_containing(option: Option<&str>) -> anyhow::Result<Option<String>> {
     if option != Some("-") {
         return Ok(option.map(str::to_owned));
     }
 
-    let line = std::io::stdin().lines().next().transpose()?;
-    Ok(Some(line.unwrap_or_default()))
+    let input = std::io::stdin().lock().take(MAX_LINE_BYTES as u64 + 1);
+    let line = input.lines().next().transpose()?.unwrap_or_default();
+    if line.len() > MAX_LINE_BYTES {
+        return Err(CommandError::usage("--containing: the line is longer than 64 KiB").into());
+    }
+    Ok(Some(line))
 }

@@ -10,6 +10,7 @@ use anyhow::Result;
 use hooks_core::config::{self, ConfigError, Service, Source};
 use hooks_core::sources::SourceEntry;
 use hooks_core::{Config, Secret};
+use hooks_input::limited::Limit;
 use hooks_inspector_api::sources::{self, ManagedBy, SourceStatus};
 use hooks_verify::VerifierSettings;
 use serde_json::Value;
@@ -242,7 +243,7 @@ fn concerns(key: &str, name: &str) -> bool {
 
 /// Loads the file with a placeholder for every variable that is not set.
 fn load_with_placeholders(path: &Path) -> Result<Config, ConfigError> {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let text = Limit::SETTINGS.read_text(path).unwrap_or_default();
     let folder = path.parent().unwrap_or(Path::new("")).to_owned();
     let lookup = |name: &str| Some(std::env::var(name).unwrap_or_else(|_| "unset".to_owned()));
 

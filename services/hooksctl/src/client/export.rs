@@ -74,15 +74,6 @@ impl ExportPages {
     }
 }
 
-/// The query that exports only the event with this number.
-pub fn only_event(sequence: i64) -> ListQuery {
-    ListQuery {
-        after: Some(sequence - 1),
-        before: sequence.checked_add(1),
-        ..ListQuery::default()
-    }
-}
-
 /// Returns the body of an exported event, from its members `body` and `body_base64`.
 pub fn decode_body(text: Option<String>, base64: Option<String>) -> Result<Bytes> {
     let base64 = base64.filter(|encoded| !encoded.is_empty());

@@ -3,6 +3,7 @@
 pub mod definition;
 pub mod export;
 mod failure;
+mod indexed;
 mod ingest;
 mod inspector;
 mod once;
@@ -11,15 +12,18 @@ pub mod profiles;
 pub mod receiver;
 mod request;
 pub mod signing;
+mod stored_events;
 pub mod stream;
 mod subscribe;
 
 pub use failure::{
     Rejection, asks_for_password, cause, create_token, no_response, not_running, unreachable,
 };
+pub use indexed::IndexedSearch;
 pub use inspector::{EventsWouldExpire, Inspector, SecretsWouldBeErased};
 pub use pages::Pages;
-pub use subscribe::range_query;
+pub use stored_events::StoredEvents;
+pub use subscribe::{number_queries, range_query};
 
 use crate::error::CommandError;
 use crate::output::{Hint, with_commands};
@@ -106,6 +110,12 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
+    /// Whether both send the same token, and so may see the same events.
+    pub fn has_token_of(&self, other: &Self) -> bool {
+        let [own, other] = [self, other].map(|one| one.token.as_ref().map(Secret::expose_secret));
+        own == other
+    }
+
     pub fn new(service: ServiceKind, base: Url, token: Option<Secret>) -> Result<Self> {
         let http = http_client(service, &base)?;
         Ok(Self {

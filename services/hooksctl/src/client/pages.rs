@@ -2,10 +2,10 @@
 
 use super::Endpoint;
 use anyhow::Result;
-use futures_util::{Stream, TryStreamExt as _, stream};
-use hooks_core::api::{Page, SearchHint, SearchPage};
-use serde::Serialize;
+use hooks_core::Timestamp;
+use hooks_core::api::{SearchHint, SearchPage};
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::marker::PhantomData;
 use url::Url;
 
@@ -17,7 +17,17 @@ pub struct Pages<'a, T> {
     next: Option<Url>,
     /// The name of the list in error messages.
     about: String,
+    /// The time up to which the inspector has searched, if it has said so.
+    pub searched_to: Option<Timestamp>,
     item: PhantomData<fn() -> T>,
+}
+
+/// What [`Pages`] reads of a response.
+#[derive(Deserialize)]
+struct Response<T> {
+    items: Vec<T>,
+    next: Option<String>,
+    searched_to: Option<Timestamp>,
 }
 
 impl Endpoint {
@@ -32,6 +42,7 @@ impl Endpoint {
             endpoint: self,
             next,
             about: about.to_owned(),
+            searched_to: None,
             item: PhantomData,
         })
     }
@@ -44,16 +55,21 @@ impl<T: DeserializeOwned> Pages<'_, T> {
         let Some(mut url) = self.next.take() else {
             return Ok(None);
         };
-        let Page { items, next: link } = self.endpoint.get(url.clone(), &self.about).await?;
+        let response: Response<T> = self.endpoint.get(url.clone(), &self.about).await?;
+        self.searched_to = response.searched_to;
 
         // Use only the link's query. Its path lacks the prefix that a proxy may need, and following
         // the whole link could send the token elsewhere.
-        if let Some((_, query)) = link.as_deref().and_then(|link| link.split_once('?')) {
+        if let Some((_, query)) = response
+            .next
+            .as_deref()
+            .and_then(|link| link.split_once('?'))
+        {
             url.set_query(Some(query));
             self.next = Some(url);
         }
 
-        Ok(Some(items))
+        Ok(Some(response.items))
     }
 
     /// Requests the first page of a search, and returns only its search hints.
@@ -101,14 +117,5 @@ impl<T: DeserializeOwned> Pages<'_, T> {
             }
         }
         Ok(None)
-    }
-
-    pub fn into_stream(self) -> impl Stream<Item = Result<T>> {
-        let pages = stream::try_unfold(self, |mut pages| async move {
-            anyhow::Ok(pages.next().await?.map(|page| (page, pages)))
-        });
-        pages
-            .map_ok(|page| stream::iter(page.into_iter().map(anyhow::Ok)))
-            .try_flatten()
     }
 }

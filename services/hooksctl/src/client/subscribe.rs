@@ -4,10 +4,9 @@ use super::request::DOWNLOAD_TIMEOUT;
 use super::stream::{Message, MessageBody};
 use super::{Endpoint, Pages};
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
+use crate::ranges::Ranges;
 use anyhow::Result;
 use bytes::Bytes;
-use futures_util::future::ready;
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_filter::Filter;
 use hooks_subscribe_api::export::reopen;
@@ -21,9 +20,7 @@ use serde_json::value::RawValue;
 use std::ops::RangeInclusive;
 
 /// How many events to request per page, unless a query needs fewer.
-const MAX_PAGE_EVENTS: i64 = 100;
-/// How many events to fetch in advance, without their large bodies.
-const PREFETCHED_EVENTS: usize = 8;
+const MAX_PAGE_EVENTS: i64 = ListQuery::MAX_LIMIT;
 /// A restore or a failover skips at least this many sequence numbers (`raise_heads` in the schema).
 pub(super) const MIN_GAP: i64 = 1_000_000;
 
@@ -45,6 +42,30 @@ pub fn range_query(range: &RangeInclusive<i64>) -> ListQuery {
         order: Some(Order::OldestFirst),
         ..ListQuery::default()
     }
+}
+
+/// The queries that together list the events with these numbers, oldest first. Scattered numbers
+/// share a query.
+pub fn number_queries(numbers: &Ranges) -> Vec<ListQuery> {
+    let mut queries: Vec<ListQuery> = Vec::new();
+    for range in numbers.iter() {
+        if range.end() - range.start() >= ListQuery::MAX_SEQUENCES as i64 {
+            queries.push(range_query(range));
+            continue;
+        }
+
+        for number in range.clone() {
+            match queries.last_mut().and_then(|last| last.sequences.as_mut()) {
+                Some(chosen) if chosen.len() < ListQuery::MAX_SEQUENCES => chosen.push(number),
+                _ => queries.push(ListQuery {
+                    sequences: Some(vec![number]),
+                    order: Some(Order::OldestFirst),
+                    ..ListQuery::default()
+                }),
+            }
+        }
+    }
+    queries
 }
 
 impl Endpoint {
@@ -155,29 +176,6 @@ impl Endpoint {
             &query,
             &format!("source `{source}`"),
         )
-    }
-
-    /// Returns every event that matches the query, in order. A few events are fetched in advance,
-    /// because fetching an event usually takes longer than sending it to the target.
-    pub fn events<'a>(
-        &'a self,
-        source: &'a str,
-        query: &ListQuery,
-    ) -> impl Stream<Item = Result<Message>> + use<'a> {
-        // An invalid query becomes the stream's only item.
-        let listing = self.event_pages(source, query).map(Pages::into_stream);
-        let summaries = stream::iter([listing]).try_flatten();
-
-        let fetches = summaries.map(move |summary: Result<EventSummary>| async move {
-            match self.event(source, summary?.sequence).await {
-                // Retention may have deleted the event since it was listed.
-                Err(error) if error.is_exit(Exit::NotFound) => Ok(None),
-                event => event.map(|(message, _)| Some(message)),
-            }
-        });
-        fetches
-            .buffered(PREFETCHED_EVENTS)
-            .try_filter_map(|event| ready(Ok(event)))
     }
 
     pub async fn export_page(&self, source: &str, query: &ListQuery) -> Result<ExportPage> {

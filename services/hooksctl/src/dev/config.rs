@@ -13,6 +13,7 @@ use crate::output::indented_prose;
 use crate::whole_config::WholeConfig;
 use anyhow::{Context, Result};
 use hooks_core::config::{self, Service};
+use hooks_input::limited::Limit;
 use hooks_verify::mistaken_secrets;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -59,7 +60,7 @@ impl ConfigFile {
         }
 
         let config = read(path)?;
-        let text = std::fs::read_to_string(path).unwrap_or_default();
+        let text = Limit::SETTINGS.read_text(path).unwrap_or_default();
         Ok(Self {
             path: path.to_owned(),
             config,
@@ -76,7 +77,7 @@ impl ConfigFile {
     /// Reads the file again if it or one of its secret files has changed, otherwise returns `None`.
     /// If the new file is invalid, returns an error and keeps the old configuration.
     pub fn reload_if_changed(&mut self) -> Result<Option<ConfigChange>> {
-        let Ok(text) = std::fs::read_to_string(&self.path) else {
+        let Ok(text) = Limit::SETTINGS.read_text(&self.path) else {
             return Ok(None);
         };
         let secrets_hash = hash_secret_files(&self.path, &text);
@@ -146,7 +147,11 @@ fn hash_secret_files(path: &Path, text: &str) -> String {
         .filter_map(|source| source["secret_file"].as_str());
 
     let folder = path.parent().unwrap_or(Path::new(""));
-    let contents = names.map(|name| std::fs::read_to_string(folder.join(name)).unwrap_or_default());
+    let contents = names.map(|name| {
+        Limit::SETTINGS
+            .read_text(folder.join(name))
+            .unwrap_or_default()
+    });
     hash(&contents.collect::<Vec<_>>().join("\n"))
 }
 

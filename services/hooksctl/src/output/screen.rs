@@ -47,6 +47,13 @@ impl Screen {
         screen
     }
 
+    /// Shows a status line on a terminal, until the screen is dropped.
+    pub fn showing(status: String) -> Self {
+        let screen = Self::with_status(false);
+        screen.status(status);
+        screen
+    }
+
     /// Creates a screen whose status line stands still, so that the user can type after it.
     pub fn with_prompt(json: bool) -> Self {
         let mut screen = Self::plain(json);

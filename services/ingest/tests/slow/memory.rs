@@ -277,7 +277,7 @@ async fn largest_unsigned_uploads_neither_exhaust_the_default_budget_nor_crowd_o
         assert_eq!(response.status, 202, "{}", response.text());
     };
     let keep_sending = async {
-        for number in 0..u64::MAX {
+        for number in 0..usize::MAX {
             send_small(number).await;
         }
     };

@@ -2,8 +2,6 @@
 import { all, find, findPart, get, part } from "./dom.js";
 import { announceReplaced } from "./parts.js";
 
-const SEARCH_CONTINUE_MS = 200;
-
 /** The links of all rows. */
 export const rowLinks = () => all(document, ".row > a", HTMLAnchorElement);
 
@@ -53,9 +51,3 @@ find(document, ".list .tabs [aria-current]")?.scrollIntoView({
   block: "nearest",
   inline: "nearest",
 });
-
-// A search that has found nothing so far continues by itself.
-const searchOn = find(document, "#search-on", HTMLAnchorElement);
-if (searchOn && !findPart("event")) {
-  window.setTimeout(() => window.location.replace(searchOn.href), SEARCH_CONTINUE_MS);
-}

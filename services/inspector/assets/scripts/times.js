@@ -108,12 +108,12 @@ export function prepareTimes(root) {
     time.dataset.text = `${day} ${new Date(time.dateTime).getFullYear()}, ${second}`;
   }
 
-  // The server writes and reads these fields in UTC.
-  for (const field of all(root, "input[type=datetime-local]", HTMLInputElement)) {
+  // The server writes these fields in UTC.
+  for (const field of all(root, "input[data-time]", HTMLInputElement)) {
     get(required(field.labels)[0], "[data-utc]").remove();
     if (!field.value) continue;
-    const { date, second } = local(`${field.value}Z`);
-    field.value = `${date}T${second}`;
+    const { date, second } = local(`${field.value.replace(" ", "T")}Z`);
+    field.value = `${date} ${second}`;
   }
 }
 
@@ -123,7 +123,7 @@ setInterval(() => {
 
 document.addEventListener("formdata", ({ target, formData }) => {
   const form = required(closest(target, "form"));
-  for (const field of all(form, "input[type=datetime-local]", HTMLInputElement)) {
-    if (field.value) formData.set(field.name, new Date(field.value).toISOString());
+  if (all(form, "input[data-time]", HTMLInputElement).some((field) => field.value)) {
+    formData.set("zone", new Intl.DateTimeFormat().resolvedOptions().timeZone);
   }
 });

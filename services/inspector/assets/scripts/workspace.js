@@ -6,6 +6,7 @@ import { onRefreshed, restartRefreshing } from "./fresh.js";
 import { markOpenRow, replace, rowLink, rowLinks } from "./list.js";
 import { LatestRequest, loadPage } from "./load.js";
 import { updateResult } from "./rows.js";
+import "./search-on.js";
 
 const currentAddress = () => window.location.pathname + window.location.search;
 /** @param {URL} url */

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use hooks_core::Timestamp;
 use hooks_core::api::Page;
+use hooks_core::timing::timestamp::check_period;
 use hooks_inspector_api::audit::{AuditEvent, AuditExportQuery, AuditQuery, ExportFormat};
 use hooks_subscribe_api::json_line::escape_line_breaks;
 use serde_json::Value;
@@ -53,6 +54,7 @@ impl From<AuditRow> for AuditEvent {
 
 /// Builds the filter from the query parameters.
 pub fn filter(query: AuditQuery) -> Result<AuditFilter, Error> {
+    check_period(query.from, query.until)?;
     let actor_id: Option<Uuid> = query.actor.as_deref().and_then(|text| text.parse().ok());
     let actor = if actor_id.is_some() {
         None

@@ -3,6 +3,7 @@
 use crate::audit::api::filter;
 use crate::audit::store;
 use crate::audit::store::entries::AuditFilter;
+use crate::console::typed_times;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode, paging};
 use crate::ui::fields::{choice, paging as paging_links, text, timestamp_field};
@@ -30,6 +31,10 @@ const ACTION_GROUPS: [(&str, &str); 10] = [
 ];
 
 pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
+    if let Some(redirect) = typed_times::redirect(&context)? {
+        return Ok(redirect);
+    }
+
     let filter = AuditFilter {
         limit: PAGE_SIZE,
         ..filter(context.query.deserialize()?)?

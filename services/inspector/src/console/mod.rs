@@ -14,3 +14,4 @@ mod parts;
 pub mod replay;
 pub mod sources;
 pub mod subscriptions;
+mod typed_times;

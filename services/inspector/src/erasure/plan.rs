@@ -11,6 +11,7 @@ use crate::http::{RequestContext, paging};
 use crate::sources::store::sources::heads;
 use hooks_core::Timestamp;
 use hooks_core::api::MAX_PAGE_SIZE;
+use hooks_core::timing::timestamp::check_period;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
 use hooks_inspector_api::events::SearchQuery;
@@ -30,6 +31,7 @@ pub(crate) async fn plan(
         return Err(Error::invalid("include_partial: needs `containing`"));
     }
 
+    check_period(query.from, query.until)?;
     if query.words && query.q.is_none() {
         return Err(Error::invalid("words: needs `q`"));
     }

@@ -12,6 +12,7 @@ use crate::push::api::bulk::{deadline, stored_id};
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
 use hooks_core::event::decode_headers;
 use hooks_core::timing::day::Day;
+use hooks_core::timing::timestamp::check_period;
 use hooks_filter::Document;
 use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BulkReplay, BusySubscription, EventRange, ReplayBatch,
@@ -390,6 +391,7 @@ async fn read_cursor(
         return Err(invalid());
     }
 
+    check_period(request.from, request.until)?;
     if let Some(from) = request.from {
         let after = events::last_before(db, &request.source, Some(from.0)).await?;
         cursor.after = cursor.after.max(after.unwrap_or_default());

@@ -2,6 +2,7 @@
 
 use super::error::Error;
 use hooks_core::FieldError;
+use hooks_input::{duration, period};
 use hooks_server::routes::read_query;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
@@ -203,7 +204,8 @@ pub fn period_start(
 ) -> Result<Option<OffsetDateTime>, Error> {
     let Some(last) = last else { return Ok(from) };
 
-    let period = hooks_input::duration::parse(last).map_err(|error| error.within("last"))?;
+    let period = duration::parse(last).or_else(|_| period::parse(last));
+    let period = period.map_err(|error| error.within("last"))?;
     let start = (OffsetDateTime::now_utc() - period).max(OffsetDateTime::UNIX_EPOCH);
     Ok(Some(start).max(from))
 }

@@ -71,6 +71,7 @@ const SCRIPTS: &[(&str, &str)] = scripts![
     "palette.js",
     "parts.js",
     "payload-search.js",
+    "search-on.js",
     "payload.js",
     "plots.js",
     "replay.js",

@@ -362,10 +362,10 @@ pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) ->
     } }
 }
 
-/// A field for filtering a list by time, in UTC. The page's JavaScript converts it to and from the
-/// reader's time zone.
+/// A field for filtering a list by time, in UTC. The page's JavaScript changes that to the
+/// reader's time zone. Its page must call `typed_times::redirect`.
 pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Markup {
-    let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]");
+    let format = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
     let parameter = context.query.get(name).unwrap_or_default();
     let value = hooks_core::timing::timestamp::parse(parameter)
         .ok()
@@ -374,7 +374,8 @@ pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Mar
 
     html! { label {
         (label) span data-utc { " (UTC)" }
-        input type="datetime-local" step="1" name=(name) value=(value);
+        input data-time name=(name) value=(value) placeholder="9:00, yesterday, 2026-05-09"
+            maxlength="100" autocomplete="off";
     } }
 }
 

@@ -16,8 +16,8 @@ text_enum! {
     }
 }
 
-/// The parameters of `GET /subscribe/{source}/events` and `…/export`. Unknown ones are rejected,
-/// because a misspelt condition would list all events.
+/// The parameters of `GET /subscribe/{source}/events`, `…/export` and `…/messages`. Unknown ones are
+/// rejected, because a misspelt condition would list all events.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -30,6 +30,10 @@ pub struct ListQuery {
     #[serde(deserialize_with = "sequence")]
     #[param(minimum = 0)]
     pub before: Option<i64>,
+    /// Only the events with these sequences, such as `3,17,18`. At most 100
+    #[serde(with = "sequences")]
+    #[param(value_type = Option<String>, pattern = "^[0-9]{1,18}(,[0-9]{1,18}){0,99}$")]
+    pub sequences: Option<Vec<i64>>,
     /// Only events received at or after this time
     #[serde(deserialize_with = "time")]
     #[param(inline)]
@@ -49,14 +53,18 @@ pub struct ListQuery {
     #[serde(rename = "where", deserialize_with = "text")]
     pub filter: Option<String>,
     /// Only events that this search finds. It is written like `where`, but may also contain values
-    /// without a field name, which match in any field
+    /// without a field name, which match as whole words in any field
     #[serde(deserialize_with = "text")]
     pub q: Option<String>,
-    /// Events per page [default: 50, in an export up to 1,000]
+    /// With `1` or `true`, a value without a field name must be the whole value of a field
+    #[serde(with = "flag", skip_serializing_if = "std::ops::Not::not")]
+    #[param(value_type = Option<String>)]
+    pub whole_values: bool,
+    /// Events per page [default: 50, with content up to 1,000]
     #[serde(deserialize_with = "limit")]
     #[param(minimum = 1, maximum = 500)]
     pub limit: Option<i64>,
-    /// `desc` is newest first [default: `desc`, in an export `asc`]
+    /// `desc` is newest first [default: `desc`, with content `asc`]
     #[serde(deserialize_with = "order")]
     #[param(inline)]
     pub order: Option<Order>,
@@ -67,6 +75,17 @@ impl ListQuery {
     pub const DEFAULT_LIMIT: i64 = 50;
     /// The maximum number of events per page. Keep the `#[param]` of `limit` in step with it.
     pub const MAX_LIMIT: i64 = 500;
+    /// The maximum number of `sequences`. With these, the URL and the header `Link` fit into the
+    /// default buffers of proxies. Keep the documentation of `sequences` in step with it.
+    pub const MAX_SEQUENCES: usize = 100;
+
+    /// A query that no event matches, for a request that only tests access.
+    pub fn nothing() -> Self {
+        Self {
+            before: Some(1),
+            ..Self::default()
+        }
+    }
 
     /// The number of events per page, with the default applied.
     pub fn limit(&self) -> i64 {
@@ -216,6 +235,28 @@ fn sources<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D:
     Ok(sources)
 }
 
+/// Sequences with commas between them.
+mod sequences {
+    use super::{Deserializer, ListQuery, Serializer, parameter};
+
+    pub fn serialize<S: Serializer>(all: &Option<Vec<i64>>, to: S) -> Result<S::Ok, S::Error> {
+        let Some(all) = all else {
+            return to.serialize_none();
+        };
+        to.serialize_str(&Vec::from_iter(all.iter().map(i64::to_string)).join(","))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<i64>>, D::Error> {
+        parameter(from, |value| {
+            let max = ListQuery::MAX_SEQUENCES;
+            let parse = |text: &str| text.parse().ok().filter(|sequence: &i64| *sequence >= 0);
+            let all: Option<Vec<i64>> = value.split(',').map(parse).collect();
+            all.filter(|all| all.len() <= max)
+                .ok_or_else(|| format!("must be at most {max} sequences, such as 3,17,18").into())
+        })
+    }
+}
+
 /// A boolean as `1` or `0`.
 mod flag {
     use super::{Deserializer, Serializer, parameter};
@@ -226,8 +267,8 @@ mod flag {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
         let flag = parameter(deserializer, |value| match value {
-            "1" => Ok(true),
-            "0" => Ok(false),
+            "1" | "true" => Ok(true),
+            "0" | "false" => Ok(false),
             _ => Err("must be 1 or 0".into()),
         });
         flag.map(Option::unwrap_or_default)

@@ -4,7 +4,7 @@ use super::auth;
 use super::input::{Query, RequestContext};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
-use crate::search::{self, ContentConditions, EventScan, ScanPage};
+use crate::search::{self, ContentConditions, EventScan, ScanPage, ToItem};
 use crate::store::{self, ListedEvent, StoredEvent, Token};
 use actix_web::HttpResponse;
 use actix_web::body::{MessageBody, SizedStream};
@@ -16,6 +16,7 @@ use hooks_core::api::{Page, SearchPage};
 use hooks_core::db::duplicates;
 use hooks_core::event::Duplicates;
 use hooks_core::timing::day::Day;
+use hooks_core::timing::timestamp::check_period;
 use hooks_filter::EventSearch;
 use hooks_postgres::Connection;
 use hooks_server::admission::RequestKind;
@@ -85,7 +86,11 @@ pub(super) async fn export(
     query.order.get_or_insert(Order::OldestFirst);
     let conditions = parse_conditions(&context, &query)?;
 
-    let page = read_export(&context, &token, context.source(), &query, conditions).await?;
+    let to_line: ToItem<OpenLine> = |_, stored, places| export::open_line(&stored.event, places);
+    let (mut page, memory) = read_content(&context, &token, &query, conditions, to_line).await?;
+    for line in &mut page.items {
+        line.wrap_body(|body| memory.attach(body));
+    }
 
     let mut endings = LineEndings::default();
     let lines: Vec<_> = page
@@ -106,17 +111,48 @@ pub(super) async fn export(
     Ok(response.body(download(length, chunks)))
 }
 
-/// Reads a page of an export as soon as there is memory for it. It holds no database connection
-/// while it waits for that memory.
-async fn read_export(
+/// Lists one page of events with their content, as the stream has them.
+pub(super) async fn messages(
+    context: RequestContext,
+    Query(query): Query<ListQuery>,
+) -> Result<HttpResponse, RequestError> {
+    let token = authorized_token(&context).await?;
+    auth::authorize_bodies(&context, &token, context.source()).await?;
+    let mut query = query?;
+    query.order.get_or_insert(Order::OldestFirst);
+    let conditions = parse_conditions(&context, &query)?;
+
+    let whole: ToItem<StoredEvent> = |_, stored, _| stored;
+    let (mut page, memory) = read_content(&context, &token, &query, conditions, whole).await?;
+    for stored in &mut page.items {
+        if token.reads_credentials
+            && let Some(unmasked) = stored.with_credentials()
+        {
+            *stored = unmasked;
+        }
+    }
+
+    // `large_json` reserves the memory for the response instead.
+    drop(memory);
+    let next = page.next_cursor;
+    let messages = Page {
+        items: page.items.iter().map(frame::to_api_event).collect(),
+        next: next.map(|sequence| next_link(context.source(), "messages", &query, sequence)),
+    };
+    large_json(&context, &token, &messages)
+}
+
+/// Reads a page of events with their content as soon as there is memory for it. It holds no database
+/// connection while it waits for that memory.
+async fn read_content<T: Send + 'static>(
     context: &RequestContext,
     token: &Token,
-    source: &str,
     query: &ListQuery,
     conditions: Arc<ContentConditions>,
-) -> Result<ScanPage<OpenLine>, RequestError> {
+    convert: ToItem<T>,
+) -> Result<(ScanPage<T>, ReservedMemory), RequestError> {
     let database = &context.service.database;
-    let source = source.to_owned();
+    let source = context.source().to_owned();
     let query = query.clone();
 
     let listing = database.read({
@@ -135,13 +171,10 @@ async fn read_export(
 
     let reading = database.read(async move |connection| {
         let scan = EventScan::new(&connection, &source, &query, conditions).await?;
-        scan.export(candidates).await
+        let limit = query.limit.unwrap_or(search::MAX_EVENTS);
+        scan.collect_matches(candidates, limit, convert).await
     });
-    let mut page = reading.await?;
-    for line in &mut page.items {
-        line.wrap_body(|body| memory.attach(body));
-    }
-    Ok(page)
+    Ok((reading.await?, memory))
 }
 
 /// Measures the lines in bytes. It uses a blocking thread, because encoding a large body would
@@ -157,7 +190,9 @@ fn parse_conditions(
     context: &RequestContext,
     query: &ListQuery,
 ) -> Result<Arc<ContentConditions>, RequestError> {
-    let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
+    check_period(query.from, query.until)?;
+    let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?
+        .with_whole_values(query.whole_values);
     Ok(Arc::new(ContentConditions {
         filter: context.filter(query.filter.as_deref())?,
         search,

@@ -20,12 +20,13 @@ use crate::store::Database;
 use crate::watchers::TokenUse;
 use actix_web::{Handler, HttpResponse, Responder, web};
 use hooks_core::Clock;
+use hooks_core::api::Page;
 use hooks_core::api::SearchPage;
 use hooks_server::admission::EVENT_STREAM;
 use hooks_server::body_memory::DownloadMemory;
 use hooks_server::routes::Operation;
 use hooks_subscribe_api::config::SubscribeSettings;
-use hooks_subscribe_api::{EventCount, EventDetail, EventSummary, SourceList, export};
+use hooks_subscribe_api::{EventCount, EventDetail, EventSummary, SourceList, StreamEvent, export};
 use input::{Query, RequestContext};
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -49,7 +50,7 @@ pub struct AppState {
 }
 
 /// The routes that the OpenAPI document describes.
-pub fn table() -> [Route; 7] {
+pub fn table() -> [Route; 8] {
     [
         Route::with_query("/subscribe", stream::subscribe_several)
             .streams()
@@ -95,6 +96,15 @@ pub fn table() -> [Route; 7] {
                 "Export stored events as JSON lines, oldest first",
                 "Each line has the headers and the exact body of an event. A response has one \
                  page, which can be empty. The header `Link` names the next one.",
+            ),
+        Route::with_query("/subscribe/{source}/messages", events::messages)
+            .filters()
+            .json::<Page<StreamEvent<'_>>>()
+            .about(
+                "listMessages",
+                "List stored events with their content, oldest first",
+                "Each event has the same members as its message in the stream. A page can be \
+                 empty and still have a `next`.",
             ),
         Route::new("/subscribe/{source}/events/{sequence}", events::show)
             .json::<EventDetail<'_>>()

@@ -18,6 +18,9 @@ hooks_postgres::statements! {
         include_str!("list.sql"), "order by sequence desc limit $max_rows::bigint");
     LIST_OLDEST = concat!(
         include_str!("list.sql"), "order by sequence limit $max_rows::bigint");
+
+    /// Has no order, because the caller sorts these few events.
+    LIST_CHOSEN = concat!(include_str!("list.sql"), "and sequence = any($sequences::bigint[])");
 }
 
 /// How many days one request searches. The `next` link continues after them.
@@ -112,8 +115,7 @@ async fn days(
         Some(until) => Day::containing(until.0).0,
         None => time::Date::MAX,
     };
-    let after = query.after.unwrap_or(0);
-    let before = query.before.unwrap_or(i64::MAX);
+    let (after, before) = bounds(query);
     let max_rows = MAX_DAYS as i64 + 1;
 
     let mut statement = query!(DAYS_NEWEST {
@@ -146,12 +148,31 @@ async fn list_day(
         Some(until) => until.0.min(day.end()),
         None => day.end(),
     };
-    let after = query.after.unwrap_or(0);
-    let before = query.before.unwrap_or(i64::MAX);
+    let (after, before) = bounds(query);
 
     // If the provider sent no id, clients see our event id as `provider_id`, and may search for it.
     // `event_id` has no index, so compare it only if the value looks like an event id.
     let event_id = query.provider_id.as_deref().filter(|id| is_event_id(id));
+
+    if let Some(sequences) = &query.sequences {
+        let statement = query!(LIST_CHOSEN {
+            source,
+            after,
+            before,
+            from,
+            until,
+            sequences,
+            provider_id: query.provider_id,
+            event_type: query.event_type,
+            event_id
+        });
+        let mut events: Vec<ListedEvent> = connection.list(statement).await?;
+        events.sort_by_key(|event| match query.order() {
+            Order::OldestFirst => event.sequence,
+            Order::NewestFirst => -event.sequence,
+        });
+        return Ok(events);
+    }
 
     let mut statement = query!(LIST_NEWEST {
         source,
@@ -168,6 +189,20 @@ async fn list_day(
         statement.sql = LIST_OLDEST;
     }
     connection.list(statement).await
+}
+
+/// The sequences between which the query's events lie.
+fn bounds(query: &ListQuery) -> (i64, i64) {
+    let chosen = query.sequences.as_deref().unwrap_or_default();
+    let after = chosen.iter().min().map_or(0, |first| first - 1);
+    let before = chosen
+        .iter()
+        .max()
+        .map_or(i64::MAX, |last| last.saturating_add(1));
+    (
+        query.after.unwrap_or(0).max(after),
+        query.before.unwrap_or(i64::MAX).min(before),
+    )
 }
 
 fn is_event_id(id: &str) -> bool {

@@ -1,5 +1,5 @@
 -- Lists a source's events between two sequences. Reads one partition and no bodies.
--- list.rs appends the order and the limit.
+-- list.rs appends the order and the limit, or a list of sequences.
 --
 -- $provider_id, $event_id and $event_type are optional filters, which null switches off. $event_id
 -- matches only events without a provider's id. The index on `provider_id` is used only if $event_id

@@ -67,8 +67,8 @@ hooks_postgres::statements! {
     PAGE = include_str!("page.sql");
     NEWEST = include_str!("newest.sql");
 
-    /// One event of a known day, unless it was erased. Omits a body that is too long.
-    EVENT =
+    /// Some events of a known day, unless they were erased. Omits bodies that are too long.
+    EVENTS =
         "select source, sequence, received_at, event_id, provider_id, event_type,
              provider_timestamp, method, target, headers, exact, remote_addr,
              case when octet_length(body) > $max_body_bytes::bigint then ''::bytea else body end
@@ -77,7 +77,7 @@ hooks_postgres::statements! {
              (select credentials from hooks_relay.sources where name = $source),
              (select scheme_headers from hooks_relay.sources where name = $source)
          from hooks_relay.events
-         where source = $source and sequence = $sequence
+         where source = $source and sequence = any($sequences)
              and received_at >= $day_start and received_at < $day_end
              and erased_at is null";
 }
@@ -365,16 +365,28 @@ pub async fn event(
     day: Day,
     max_body_bytes: i64,
 ) -> Result<Option<StoredEvent>, Error> {
-    let row = connection
-        .row(query!(EVENT {
+    let mut found = events(connection, source, &[sequence], day, max_body_bytes).await?;
+    Ok(found.pop())
+}
+
+/// Like [`event`], for several events. The result has no order.
+pub async fn events(
+    connection: &Connection,
+    source: &str,
+    sequences: &[i64],
+    day: Day,
+    max_body_bytes: i64,
+) -> Result<Vec<StoredEvent>, Error> {
+    let rows = connection
+        .rows(query!(EVENTS {
             source,
-            sequence,
+            sequences,
             day_start: day.start(),
             day_end: day.end(),
             max_body_bytes
         }))
         .await?;
-    row.as_ref().map(masked_event).transpose()
+    rows.iter().map(masked_event).collect()
 }
 
 /// Reads the body of one event of a known day, unless it was erased.

@@ -15,7 +15,7 @@ pub use list::{ListPage, ListedEvent, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
     DayQuery, EventKey, PageRow, SourceHead, StoredEvent, body, count_after, count_between, event,
-    gone_among, heads, is_erased, locations, newest, page, sources_with_events,
+    events, gone_among, heads, is_erased, locations, newest, page, sources_with_events,
 };
 pub use replays::{ReplayRow, replay_head, replays};
 pub use tokens::{Token, find_token, record_token_use, valid_tokens};

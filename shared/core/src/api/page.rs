@@ -85,7 +85,7 @@ pub struct SearchPage<T> {
     /// Why the search may have found nothing. Only an empty first page has hints.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hints: Vec<SearchHint>,
-    /// The time up to which the search has looked, if there is a next page.
+    /// The time up to which the inspector's search has looked, if there is a next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub searched_to: Option<crate::Timestamp>,
 }
@@ -102,7 +102,7 @@ impl<T: ToSchema> PartialSchema for SearchPage<T> {
             .schema_type(Type::String)
             .format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)))
             .description(Some(
-                "The time up to which the search has looked. `next` continues there.",
+                "The time up to which the inspector has searched. `next` continues there.",
             ));
 
         page_schema::<T>()

@@ -26,6 +26,7 @@ pub use source::{DedupeWindow, ManagedState, Source, check_name};
 pub use top_level::TopLevelKeys;
 
 use crate::{FieldError, Secret};
+use hooks_input::limited::Limit;
 use hooks_input::settings::Reader;
 use hooks_input::variables::{self, Env};
 use hooks_input::yaml;
@@ -216,7 +217,7 @@ impl std::error::Error for ConfigError {}
 impl ConfigError {
     /// Adds line numbers to errors that were found after the file at `path` was parsed.
     pub fn in_file(path: &Path, errors: Vec<FieldError>) -> Self {
-        let text = std::fs::read_to_string(path).unwrap_or_default();
+        let text = Limit::SETTINGS.read_text(path).unwrap_or_default();
         Self::with_lines(&path.display().to_string(), &text, errors)
     }
 
@@ -247,7 +248,7 @@ pub fn load_with<T: ReadConfig>(
     env: Env<'_>,
 ) -> Result<T, ConfigError> {
     let file = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| {
+    let text = Limit::SETTINGS.read_text(path).map_err(|error| {
         let message = format!(
             "the file cannot be read: {error}; select another one with --config or HOOKS_CONFIG, \
              or create one with `hooksctl dev`"

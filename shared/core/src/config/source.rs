@@ -208,13 +208,7 @@ pub fn check_name(name: &str) -> Result<(), FieldError> {
         );
     }
 
-    let is_letter_or_digit = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-    let is_valid = name.len() <= MAX_NAME_BYTES
-        && name.bytes().next().is_some_and(is_letter_or_digit)
-        && name
-            .bytes()
-            .all(|b| is_letter_or_digit(b) || b == b'_' || b == b'-');
-    if is_valid {
+    if has_form_of_name(name) {
         return Ok(());
     }
 
@@ -223,8 +217,23 @@ pub fn check_name(name: &str) -> Result<(), FieldError> {
             "names that begin with `hooks.` belong to the relay: choose another name".into(),
         );
     }
-    Err(FieldError::from(format!(
+
+    let mut message = format!(
         "`{name}` is not a valid source name: use at most 63 lower-case letters, digits, _ and -, \
          and begin with a letter or digit"
-    )))
+    );
+    let similar = name.trim().to_ascii_lowercase().replace([' ', '.'], "-");
+    if has_form_of_name(&similar) && !crate::secrets::token::is_reserved_scope(&similar) {
+        message += &format!(", as in `{similar}`");
+    }
+    Err(message.into())
+}
+
+fn has_form_of_name(name: &str) -> bool {
+    let is_letter_or_digit = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
+    name.len() <= MAX_NAME_BYTES
+        && name.bytes().next().is_some_and(is_letter_or_digit)
+        && name
+            .bytes()
+            .all(|b| is_letter_or_digit(b) || b == b'_' || b == b'-')
 }

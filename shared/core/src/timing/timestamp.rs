@@ -1,5 +1,6 @@
 //! Times in the API: RFC 3339 in UTC, without trailing zeros.
 
+use crate::FieldError;
 use postgres_types::{FromSql, Type as SqlType};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use time::format_description::BorrowedFormatItem;
@@ -86,6 +87,20 @@ pub fn parse(text: &str) -> Result<OffsetDateTime, &'static str> {
     match at.checked_to_offset(UtcOffset::UTC) {
         Some(utc) if (1970..=9999).contains(&utc.year()) => Ok(utc),
         _ => Err("must be in the years 1970 to 9999"),
+    }
+}
+
+/// Checks the parameters `from` and `until` of a request.
+///
+/// # Errors
+/// If the period starts after its end. Its empty result would look as if nothing had happened.
+pub fn check_period(from: Option<Timestamp>, until: Option<Timestamp>) -> Result<(), FieldError> {
+    match (from, until) {
+        (Some(from), Some(until)) if from > until => Err(FieldError::new(
+            "until",
+            format!("{until} is before the start of the period, {from}"),
+        )),
+        _ => Ok(()),
     }
 }
 

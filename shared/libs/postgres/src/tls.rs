@@ -1,6 +1,7 @@
 //! Implements `sslmode` of libpq with rustls.
 
 use hooks_input::FieldError;
+use hooks_input::limited::Limit;
 use hooks_net::certificate_verifier::{CertificateChecks, LenientVerifier, TrustedCertificates};
 use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -127,7 +128,9 @@ fn load_trusted_certificates(
     };
 
     let explain = |why: &dyn std::fmt::Display| format!("sslrootcert `{}`: {why}", path.display());
-    let pem = std::fs::read(path).map_err(|error| explain(&error))?;
+    let pem = Limit::SETTINGS
+        .read_file(path)
+        .map_err(|error| explain(&error))?;
     let listed: Vec<_> = CertificateDer::pem_slice_iter(&pem)
         .collect::<Result<_, _>>()
         .map_err(|error| explain(&error))?;

@@ -6,6 +6,7 @@ use crate::platform::tls;
 use anyhow::{Context, Result};
 use hooks_http1::PemSettings;
 use hooks_input::key_format::other_format;
+use hooks_input::limited::Limit;
 use hooks_net::certificate_verifier::LenientVerifier;
 use rustls::ClientConfig;
 use std::path::{Path, PathBuf};
@@ -37,7 +38,8 @@ impl Trust {
 }
 
 fn trusting_file(path: &Path) -> Result<TlsConnector, CommandError> {
-    let bytes = std::fs::read(path)
+    let bytes = Limit::SETTINGS
+        .read_file(path)
         .map_err(|error| invalid_file(path, &format!("cannot be read: {error}")))?;
 
     let ca = String::from_utf8_lossy(&bytes);

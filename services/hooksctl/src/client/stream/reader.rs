@@ -4,11 +4,11 @@
 //! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
 use super::connection::{Connected, StreamConnection, StreamItem};
+use crate::client::StoredEvents;
 use crate::client::subscribe::MIN_GAP;
 use crate::client::{Endpoint, range_query};
 use crate::error::{Exit, ExitExt as _};
 use anyhow::Result;
-use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_push_api::settings::StartPosition;
 use hooks_subscribe_api::{Comment, ListQuery, MissedEvents};
@@ -290,11 +290,11 @@ impl StreamReader {
             filter: filter.as_ref().map(Filter::to_string),
             ..range_query(&(cursor + 1..=newest))
         };
-        let mut events = std::pin::pin!(endpoint.events(&source, &query));
+        let mut events = StoredEvents::new(&endpoint, &source, &query);
         // Retention keeps the events that a subscription needs, so more may be missing after those.
         let sees_holes = cursor > 0 && filter.is_none();
         let mut previous: Option<i64> = None;
-        while let Some(event) = events.next().await {
+        while let Some(event) = events.next().await.transpose() {
             let mut message = match event {
                 Ok(message) => message,
                 Err(error) => return Some(Err(error)),

@@ -13,6 +13,7 @@ use hooks_core::secrets::sealed::Keyring;
 use hooks_core::service::key_check::{self, NeededSecrets};
 use hooks_core::service::production;
 use hooks_http1::destination::Policy;
+use hooks_input::limited::Limit;
 use hooks_input::period;
 use hooks_inspector_api::config::parse_heartbeat_url;
 use hooks_postgres::{Connection, ConnectionOptions, DatabaseTarget, query};
@@ -38,7 +39,8 @@ pub(crate) async fn run(args: Args) -> Result<()> {
         .map_err(|error| anyhow!("{error}; set it to the output of `openssl rand -base64 32`"))?;
     let accepts_new_key = key_check::accepts_new_key(&|name| std::env::var(name).ok())
         .map_err(|error| anyhow!("{error}"))?;
-    let file_text = std::fs::read_to_string(&args.file)
+    let file_text = Limit::SETTINGS
+        .read_text(&args.file)
         .with_context(|| format!("{} cannot be read", args.file.display()))?;
     check_variables(&file_text)?;
     let config: WholeConfig = config::load(&args.file, Service::Hooksctl)?;

@@ -9,12 +9,14 @@ use anyhow::Result;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::Role;
 use hooks_inspector_api::erasure::EventKey;
-use hooks_inspector_api::events::{EventDetail, ExcludedSubscription};
+use hooks_inspector_api::events::{EventDetail, ExcludedSubscription, SearchQuery};
 use hooks_inspector_api::push::{Delivery, Subscription};
 use hooks_push_api::SubscriptionState;
 
 /// The maximum number of filters to quote when explaining why an event has no delivery.
 const MAX_QUOTED_FILTERS: usize = 5;
+/// How many events with one id are read to see whether several sources have it.
+const MAX_EVENTS: usize = 500;
 
 /// What the name of an event or the id of a delivery refers to.
 pub enum DeliveryLookup {
@@ -24,7 +26,8 @@ pub enum DeliveryLookup {
     Backlog(EventKey, Box<Subscription>),
 }
 
-/// Finds the delivery with this id (dlv_…), or the deliveries of an event such as demo/2.
+/// Finds the delivery with this id (dlv_…), or the deliveries of an event, which is named like
+/// demo/2 or by its id.
 ///
 /// `subscription` is a name or an id. If it is given, the event's other deliveries are left out.
 pub(crate) async fn find(
@@ -37,11 +40,10 @@ pub(crate) async fn find(
         return Ok(DeliveryLookup::Deliveries(vec![detail.delivery]));
     }
 
-    let event = event_name::parse(name).map_err(|_| {
-        CommandError::usage(format!(
-            "`{name}` is not a delivery: write its event, such as demo/2, or its id (dlv_…)"
-        ))
-    })?;
+    let event = match event_name::parse(name) {
+        Ok(event) => event,
+        Err(_) => event_with_id(inspector, name).await?,
+    };
 
     let is_selected = |id: &SubscriptionId, name: &str| {
         subscription.is_none_or(|wanted| wanted == name || wanted == id.as_str())
@@ -76,6 +78,36 @@ pub(crate) async fn find(
 
     let message = explain_missing(&event, subscription, &excluded, &others);
     Err(CommandError::not_found(message).into())
+}
+
+/// The newest event that has this id, from the relay or its provider.
+async fn event_with_id(inspector: &Inspector, id: &str) -> Result<EventKey> {
+    let query = SearchQuery {
+        provider_id: Some(id.to_owned()),
+        ..SearchQuery::default()
+    };
+    let mut events = Vec::new();
+    if !id.is_empty() {
+        (events, _) = inspector.search_events(&query)?.take(MAX_EVENTS).await?;
+    }
+
+    // The parameter also finds events of that type.
+    events.retain(|event| event.event_id == id || event.provider_id == id);
+    events.sort_by(|one, other| one.source.cmp(&other.source));
+    events.dedup_by(|older, newest| older.source == newest.source);
+    let newest = events.into_iter().map(|event| EventKey {
+        source: event.source,
+        sequence: event.sequence,
+    });
+
+    event_name::only_one(id, newest.collect())?.ok_or_else(|| {
+        let message = format!(
+            "`{}` is not a delivery: write its event, such as demo/2, the id of a stored event, or \
+             its own id (dlv_…)",
+            printable(id)
+        );
+        CommandError::usage(message).into()
+    })
 }
 
 /// Says why an event has no delivery, and suggests a `replay` command. If every subscription's

@@ -26,7 +26,7 @@ use hooks_push_api::SignatureRenewal;
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Event such as demo/2, or the delivery's id
+    /// Event such as demo/2, its id, or the delivery's id
     delivery: String,
     /// The subscription, if there are several
     #[arg(long, short = 's', value_name = "NAME")]

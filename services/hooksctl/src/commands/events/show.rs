@@ -66,18 +66,8 @@ async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventKey> {
         return Ok(name);
     }
 
-    let mut found = with_provider_id(endpoint, &args.event).await?;
-    let id = printable(&args.event);
-    if found.len() > 1 {
-        let names: Vec<String> = found.iter().map(EventKey::to_string).collect();
-        let message = format!(
-            "several sources have an event with the id `{id}`, so name one of these: {}",
-            names.join(", ")
-        );
-        return Err(CommandError::usage(message).into());
-    }
-
-    if let Some(event) = found.pop() {
+    let found = with_provider_id(endpoint, &args.event).await?;
+    if let Some(event) = event_name::only_one(&args.event, found)? {
         return Ok(event);
     }
 
@@ -87,6 +77,7 @@ async fn find(endpoint: &Endpoint, args: &ShowArgs) -> Result<EventKey> {
         return Ok(event_name::parse(&args.event)?);
     }
 
+    let id = printable(&args.event);
     let message = format!(
         "no stored event has the id `{id}`; write a provider's id, or a source and a number, such \
          as demo/2"

@@ -6,6 +6,7 @@ use crate::durable::{self, Access};
 use crate::platform::folders;
 use anyhow::{Context, Result, bail};
 use hooks_core::FieldError;
+use hooks_input::limited::Limit;
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -61,7 +62,7 @@ impl CursorFile {
     /// Reads the stored cursor. A file with other contents is an error, because starting over
     /// silently would skip events.
     pub fn read(&self) -> Result<Option<i64>> {
-        let text = match std::fs::read_to_string(&self.path) {
+        let text = match Limit::SETTINGS.read_text(&self.path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(error).with_context(|| self.message("cannot be read")),

@@ -118,8 +118,8 @@ impl TryFrom<String> for EventArgument {
 }
 
 /// Only events that match all of these terms: conditions such as `type=invoice.*`,
-/// `body.amount>=1000` or `headers.x-region=eu`, and whole values in any field, such as `cus_123`.
-/// Or a filter in JSON.
+/// `body.amount>=1000` or `headers.x-region=eu`, and words in any field, such as `cus_123` or
+/// `müller`. Or a filter in JSON.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(try_from = "String")]
 #[schemars(inline)]

@@ -6,6 +6,7 @@
 mod arguments;
 mod body;
 mod cursor;
+mod list;
 mod server;
 mod summary;
 mod tools;
@@ -30,7 +31,7 @@ const MAX_WAITS: usize = 16;
 /// agent's client starts it. It is read-only, unless you give --to or --allow-replay. The options
 /// for sending work as in `replay`.
 ///
-/// Talks to: the subscribe service; for deliveries, explanations and --allow-replay the inspector.
+/// Talks to: the subscribe service; for searches, deliveries, explanations and --allow-replay the inspector.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("max_attempts", |option| option.hide(true)))]
 pub struct Args {

@@ -233,6 +233,7 @@ fn request(args: &Args, scope: &ReplayScope, subscriptions: &ReplayTargets) -> B
     let mut request = BulkReplay {
         source: args.selection.source.clone(),
         q: args.search_text(),
+        words: args.words,
         state: args.state,
         subscriptions: subscriptions.clone(),
         ignore_filter: args.ignore_filter,

@@ -4,8 +4,8 @@
 use super::plan::ReplayPlan;
 use super::{Args, ReplayScope};
 use crate::args::Global;
-use crate::client::Endpoint;
 use crate::client::stream::Message;
+use crate::client::{Endpoint, StoredEvents};
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::forwarding::suggestion::FreshSignature;
 use crate::forwarding::{AttemptPrinter, RetryingSender, SendOutcome};
@@ -13,7 +13,6 @@ use crate::interrupt::unless_interrupted;
 use crate::output::Screen;
 use crate::ranges::Ranges;
 use anyhow::Result;
-use futures_util::StreamExt as _;
 use hooks_filter::Filter;
 use hooks_subscribe_api::ListQuery;
 
@@ -146,10 +145,10 @@ impl UrlReplay {
     /// Sends every event that matches the query. Returns false if there are none.
     async fn send_matching(&mut self, source: &str, query: &ListQuery) -> Result<bool> {
         let endpoint = self.endpoint.clone();
-        let mut events = std::pin::pin!(endpoint.events(source, query));
+        let mut events = StoredEvents::new(&endpoint, source, query);
         let mut has_events = false;
-        while let Some(message) = events.next().await {
-            self.send(&message?).await?;
+        while let Some(message) = events.next().await? {
+            self.send(&message).await?;
             has_events = true;
         }
         Ok(has_events)

@@ -10,12 +10,12 @@ mod relayed;
 use crate::args::period::{Period, PeriodBounds};
 use crate::args::state;
 use crate::args::{Global, SendOptions, Where};
-use crate::client::range_query;
+use crate::client::number_queries;
 use crate::error::CommandError;
 use crate::output::{Hint, printable, quoted};
 use crate::ranges::Ranges;
 use anyhow::Result;
-use hooks_filter::Filter;
+use hooks_filter::{EventSearch, Filter};
 use hooks_inspector_api::events::EventState;
 use hooks_subscribe_api::{ListQuery, Order};
 use std::str::FromStr;
@@ -85,9 +85,13 @@ pub struct Args {
     matching: Where,
     /// Only events that this search finds
     ///
-    /// Values and conditions, as in the search box: 'cus_123 type=invoice.paid'. Not with --to.
+    /// Values and conditions, as in the search box: 'cus_123 type=invoice.paid'. A value must be the
+    /// whole value of a field, unless you add --words. Not with --to.
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["to", "filter"], hide_short_help = true)]
     search: Option<String>,
+    /// Let the values of --search match as words, as in `events list`
+    #[arg(long, requires = "search", hide_short_help = true)]
+    words: bool,
     /// Only events in this state, such as given-up or undelivered
     ///
     /// The states are those of `events list`. If you name a subscription, only its state counts.
@@ -140,6 +144,12 @@ impl Args {
         self.search.is_some() || self.state.is_some()
     }
 
+    /// Whether `--search` has a value that `--words` would also find inside of longer ones.
+    fn has_whole_values(&self) -> bool {
+        let search = self.search.as_deref().map(EventSearch::parse);
+        !self.words && search.is_some_and(|it| it.is_ok_and(|it| !it.values().is_empty()))
+    }
+
     /// The text of `--search` or `--where`, to send to the inspector as its search query.
     fn search_text(&self) -> Option<String> {
         let filter = self.matching.filter.as_ref();
@@ -171,7 +181,11 @@ impl Args {
             words.push(format!("--state {}", state::word(state.as_str())));
         }
 
-        for (is_set, flag) in [(self.ignore_filter, "--ignore-filter"), (self.yes, "--yes")] {
+        for (is_set, flag) in [
+            (self.words, "--words"),
+            (self.ignore_filter, "--ignore-filter"),
+            (self.yes, "--yes"),
+        ] {
             if is_set {
                 words.push(flag.to_owned());
             }
@@ -276,7 +290,7 @@ impl ReplayScope {
     /// Returns the queries that together list the events, oldest first.
     fn queries(&self, filter: Option<&Filter>) -> Vec<ListQuery> {
         let mut queries = match self {
-            ReplayScope::Events(events) => events.iter().map(range_query).collect(),
+            ReplayScope::Events(events) => number_queries(events),
             ReplayScope::Query(query) => vec![ListQuery::clone(query)],
         };
 

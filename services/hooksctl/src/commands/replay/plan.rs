@@ -14,6 +14,11 @@ use std::collections::HashMap;
 
 /// A suggested retry names at most this many events.
 const MAX_NAMED_EVENTS: u64 = 10;
+/// The plan of a search names at most this many numbers or ranges.
+const MAX_NAMED_RANGES: usize = 30;
+
+pub const WHOLE_VALUES: &str =
+    "A value must be the whole value of a field. To find it as words too, add --words.";
 
 /// The events that a replay will send. Events that arrive while the user decides are not included.
 #[derive(Default)]
@@ -94,6 +99,12 @@ impl ReplayPlan {
             text += &format!(" to {}", args.subscription_names());
         }
 
+        if args.search.is_some() && !self.events.is_empty() {
+            text += &format!("\nThe search means {}.", self.name_events(args));
+        }
+        if args.has_whole_values() {
+            text += &format!("\n{WHOLE_VALUES}");
+        }
         if self.totals.filtered_out > 0 {
             text += &format!(
                 "\nA subscription's filter leaves out {}{}.",
@@ -112,6 +123,20 @@ impl ReplayPlan {
         }
 
         text
+    }
+
+    /// Names the first events, as in `demo/3,7..9`.
+    fn name_events(&self, args: &Args) -> String {
+        let mut named = Ranges::default();
+        for range in self.events.iter().take(MAX_NAMED_RANGES) {
+            named.push(range.clone());
+        }
+
+        let source = &args.selection.source;
+        match self.events.count() - named.count() {
+            0 => format!("{source}/{named}"),
+            more => format!("{source}/{named} and {more} more, which --dry-run --json lists"),
+        }
     }
 }
 

@@ -108,7 +108,7 @@ async fn explain_empty_plan(
 
     let filter = args.matching.filter.as_ref();
     let error = match plan.totals.filtered_out {
-        0 if args.has_search() => nothing_found(source, args.search.as_deref()),
+        0 if args.has_search() => nothing_found(source, args),
         0 => CommandError::not_found(scope.empty_message(source, filter)),
         _ => all_filtered_out(&plan.totals, args),
     };
@@ -220,11 +220,14 @@ fn check_recipients(recipients: &[Subscription]) -> Result<()> {
 
 /// The error when `--search` or `--state` finds nothing. For a search, it suggests `events list`,
 /// which gives hints on other ways to search.
-fn nothing_found(source: &str, search: Option<&str>) -> CommandError {
-    let message = format!("no events of {source} match this search");
-    let Some(search) = search else {
+fn nothing_found(source: &str, args: &Args) -> CommandError {
+    let mut message = format!("no events of {source} match this search");
+    let Some(search) = &args.search else {
         return CommandError::not_found(message);
     };
+    if args.has_whole_values() {
+        message += &format!("\n{}", super::plan::WHOLE_VALUES);
+    }
 
     let list = hooksctl!("events list {source} {}", quoted(&printable(search)));
     CommandError::not_found(with_commands(

@@ -133,7 +133,7 @@ fn forwarder_note(view: &ListView<'_>) -> Markup {
 
 /// Says how far back a search got, if it stopped before the page was full.
 pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
-    html! { @if let Some(end) = end { p.hint.advice { "Searched back to " (time_ago(end.at)) "." } } }
+    html! { @if let Some(end) = end { p.hint.advice id="searched-to" { "Searched back to " (time_ago(end.at)) "." } } }
 }
 
 /// Reads hints on why a search found nothing. Returns none unless `is_empty` is true.

@@ -21,6 +21,7 @@ mod view;
 pub(super) mod workspace;
 
 use self::workspace::Workspace;
+use crate::console::typed_times;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::sources::store::sources::heads;
@@ -28,6 +29,9 @@ use crate::ui::links::{event_path, parse_event_number};
 use crate::ui::list_address::{ListAddress, Param};
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
+    if let Some(redirect) = typed_times::redirect(&context)? {
+        return Ok(redirect);
+    }
     if let Some(path) = named_event(&context).await? {
         return Ok(Response::see_other(path));
     }

@@ -1,7 +1,7 @@
-//! Searches for a phrase, such as a name, when its separate words find nothing.
+//! Searches for a field's value with spaces, such as a name, when its separate words find nothing.
 //!
-//! If `Ada Lovelace` finds nothing but `"Ada Lovelace"` does, the browser is redirected to the
-//! quoted search, so that exports, replays and the live list all select the same events. The
+//! If `name=Ada Lovelace` finds nothing but `name="Ada Lovelace"` does, the browser is redirected to
+//! the quoted search, so that exports, replays and the live list all select the same events. The
 //! parameter `words` keeps what was typed, and prevents a second redirect.
 
 use super::filter::parse_filter;

@@ -19,6 +19,7 @@ use hooks_core::db::duplicates;
 use hooks_core::db::stored_body;
 use hooks_core::event::Event;
 use hooks_core::timing::day::Day;
+use hooks_core::timing::timestamp::check_period;
 use hooks_inspector_api::events::{
     CompletionQuery, Completions, DeliverySummary, EventDetail, EventSummary, ExcludedSubscription,
     Header, SearchQuery,
@@ -67,6 +68,7 @@ pub fn event_filter(context: &RequestContext, query: SearchQuery) -> Result<Even
         search = search.with_key(id);
     }
     let sequences = chosen_sequences(&query)?;
+    check_period(query.from, query.until)?;
 
     Ok(EventFilter {
         source: query.source,

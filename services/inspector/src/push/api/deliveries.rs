@@ -13,6 +13,7 @@ use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState};
 use hooks_core::event::header;
+use hooks_core::timing::timestamp::check_period;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::push::{
     Attempt, BulkCancel, BulkCancelResult, BulkRetry, BulkRetryResult, Delivery, DeliveryDetail,
@@ -68,6 +69,7 @@ pub(crate) async fn list(
     context: RequestContext,
     Query(query): Query<DeliveryQuery>,
 ) -> Result<Json<Page<Delivery>>, Error> {
+    check_period(query.from, query.until)?;
     let (before_sequence, before_id): PageCursor =
         paging::decode(query.cursor.as_deref())?.unwrap_or_default();
     // PostgreSQL rejects text with NUL.
@@ -328,6 +330,7 @@ pub(crate) async fn bulk_retry(
     context: RequestContext,
     Json(input): Json<BulkRetry>,
 ) -> Result<Json<BulkRetryResult>, Error> {
+    check_period(input.from, input.until)?;
     let filter = BulkFilter {
         subscription: input.subscription,
         source: input.source,
@@ -536,6 +539,7 @@ async fn cancel_selection(
         return Err(Error::NotFound("subscription"));
     }
 
+    check_period(input.from, input.until)?;
     let mut selection = CancelSelection {
         subscriptions: Vec::new(),
         states,

@@ -95,6 +95,11 @@ impl JsonTest {
             operand,
         }
     }
+
+    /// The test as a condition of its own, such as `{"$gt": 5}`.
+    fn to_condition(&self) -> String {
+        FilterTree::new(self.operator.as_slice(), &self.operand).to_string()
+    }
 }
 
 impl FieldTest {
@@ -102,29 +107,44 @@ impl FieldTest {
         match self {
             Self::Exists(exists) => JsonTest::new("$exist", exists.to_string()),
             Self::Compare(operator, value) => comparison(*operator, value, field_type),
-            Self::OneOf {
-                is_negated: true,
-                tests,
-            } => {
-                let list = alternatives(tests, field_type);
-                JsonTest::new("$not", format!("{{\"$or\":{list}}}"))
+            Self::OneOf { is_negated, tests } => {
+                let test = one_of(tests, field_type);
+                if *is_negated {
+                    JsonTest::new("$not", test.to_condition())
+                } else {
+                    test
+                }
             }
-            Self::OneOf { tests, .. } => match tests.as_slice() {
-                [(operator, value)] => comparison(*operator, value, field_type),
-                _ => JsonTest::new("$or", alternatives(tests, field_type)),
-            },
         }
     }
 }
 
-/// Writes comparisons as the JSON list that `$or` takes.
-fn alternatives(tests: &[(Operator, TermValue)], field_type: FieldType) -> String {
-    let mut conditions = Vec::new();
-    for (operator, value) in tests {
-        let test = comparison(*operator, value, field_type);
-        conditions.push(FilterTree::new(test.operator.as_slice(), &test.operand).to_string());
+/// Translates a list of alternatives. Its exact values become one `$in`, which counts as a single
+/// condition however long it is.
+fn one_of(tests: &[(Operator, TermValue)], field_type: FieldType) -> JsonTest {
+    if let [(operator, value)] = tests {
+        return comparison(*operator, value, field_type);
     }
-    format!("[{}]", conditions.join(","))
+
+    let mut values = Vec::new();
+    let mut others = Vec::new();
+    for (operator, value) in tests {
+        if *operator == Operator::Equal {
+            values.extend(non_string_literal(value, field_type).map(str::to_owned));
+            values.push(serde_json::Value::from(value.text.as_str()).to_string());
+        } else {
+            others.push(comparison(*operator, value, field_type).to_condition());
+        }
+    }
+
+    let exact = JsonTest::new("$in", format!("[{}]", values.join(",")));
+    if others.is_empty() {
+        return exact;
+    }
+    if !values.is_empty() {
+        others.insert(0, exact.to_condition());
+    }
+    JsonTest::new("$or", format!("[{}]", others.join(",")))
 }
 
 /// Translates one comparison. An unquoted `1` equals both the number and the string.

@@ -1,5 +1,6 @@
 //! `hooksctl events export`: writes stored events as JSON lines.
 
+mod chosen;
 mod target;
 
 use super::hints::search_hints;
@@ -8,18 +9,15 @@ use crate::args::Global;
 use crate::args::period::{Period, PeriodBounds};
 use crate::args::search::{EventSelection, SearchArgs};
 use crate::client::Endpoint;
-use crate::client::export::{ExportPages, only_event};
+use crate::client::export::ExportPages;
 use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::{
-    Screen, counted, done, hooksctl, note, role, size, stdout_is_terminal, warn_of_redirection,
+    Screen, counted, done, note, role, size, stdout_is_terminal, warn_of_redirection,
 };
 use anyhow::Result;
-use hooks_core::Timestamp;
-use hooks_inspector_api::erasure::ErasurePlan;
 use hooks_subscribe_api::ListQuery;
 use std::path::PathBuf;
-use std::time::Duration;
 use target::ExportTarget;
 
 /// Write events to a file as JSON lines, oldest first
@@ -32,7 +30,7 @@ use target::ExportTarget;
 ///
 ///   hooksctl events export --containing ada@example.com --output ada.jsonl
 ///
-/// Talks to: the subscribe service.
+/// Talks to: the subscribe service; for a search also the inspector, if it can.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
     #[command(flatten)]
@@ -142,8 +140,7 @@ impl Export {
             after,
             from,
             until,
-            q: selection.text.clone(),
-            ..ListQuery::default()
+            ..selection.subscribe_query()
         };
 
         let sources = match &selection.source {
@@ -158,8 +155,12 @@ impl Export {
         }
 
         self.start_writing(args);
+        let mut found = self.search_index(global, selection, &query).await?;
         for source in &sources {
-            self.write_source(source, &query).await?;
+            match found.as_mut().map(|found| found.remove(source)) {
+                Some(numbers) => self.write_found(source, numbers, &query).await?,
+                None => self.write_source(source, &query).await?,
+            }
         }
         self.target.finish()
     }
@@ -189,45 +190,6 @@ impl Export {
         Ok(())
     }
 
-    /// Writes the events that the inspector has found for `--containing`. The export is marked as
-    /// complete only if the inspector could read every body.
-    async fn write_scanned(&mut self, plan: &ErasurePlan) -> Result<()> {
-        for event in &plan.events {
-            // Match the event's time as well. If `--server` and `--inspector` belong to different
-            // relays, the same source and sequence could name a different event.
-            let query = ListQuery {
-                from: Some(event.received_at),
-                until: Some(Timestamp(event.received_at.0 + Duration::from_micros(1))),
-                ..only_event(event.sequence)
-            };
-            let page = self.endpoint.export_page(&event.source, &query).await?;
-            let Some(line) = page.open_lines else {
-                let advice =
-                    "check that --server and --inspector name the same relay, and export again";
-                return Err(CommandError::failed(format!(
-                    "{} is missing or was just erased; {advice}",
-                    event.key()
-                ))
-                .into());
-            };
-
-            self.append(&line)?;
-            self.screen.status(self.amount());
-        }
-
-        if plan.unreadable.is_empty() {
-            return self.target.finish();
-        }
-
-        // End the last line without marking the export as complete.
-        self.target.append(b"")?;
-        let problem = format!(
-            "the bodies that could not be read may contain the text; check them with `{}`",
-            hooksctl!("events show EVENT --body")
-        );
-        Err(CommandError::failed(problem).into())
-    }
-
     /// Writes and counts lines. The last line has no ending yet (see [`ExportTarget::append`]).
     fn append(&mut self, open_lines: &[u8]) -> Result<()> {
         self.target.append(open_lines)?;
@@ -246,16 +208,13 @@ impl Export {
         }
 
         let has_values = !selection.search.values().is_empty();
-        if has_values {
-            note("A search finds whole values only.");
-        }
         if !role::may_be_admin() {
             return;
         }
         if has_values {
             note("For all of a person's data, use --containing.");
         } else if self.events == 0 && selection.text.is_some() {
-            note("To find a text anywhere, even in JSON inside a string, use --containing.");
+            note("To find a text anywhere, use --containing.");
         }
     }
 

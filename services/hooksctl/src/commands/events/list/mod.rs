@@ -35,14 +35,12 @@ fn event_number(text: &str) -> Result<i64, String> {
 
 /// List or search events, newest first
 ///
-/// A search has the syntax of the search box: whole values in any field or header, and conditions.
-/// All must match:
+/// A search has the syntax of the search box: words in any field, and conditions. All must match:
 ///
 ///   hooksctl events list demo ada@example.com type=order.paid headers.x-region=eu
 ///
 /// Talks to: the inspector. With only --server, or with a listener's token, it reads from the
-/// subscribe service instead, which checks up to 20,000 events of each source and knows neither
-/// summaries nor deliveries.
+/// subscribe service instead, which has no index, and knows neither summaries nor deliveries.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
     #[command(flatten)]
@@ -174,7 +172,7 @@ pub(crate) async fn run(global: &Global, args: ListArgs) -> Result<()> {
             ))
         }
         Remainder::More => note("There are more. Show them with --limit."),
-        Remainder::Nothing | Remainder::NotSearched => {}
+        Remainder::Nothing => {}
     }
     for hint in &hints {
         note(hint);
@@ -282,8 +280,8 @@ fn empty_message(args: &ListArgs, selection: &EventSelection) -> String {
         return with_commands(
             &format!("{no_events} match `{}`. Search for", printable(search)),
             &[
-                ("a whole value", &list("ada@example.com")),
-                ("one with spaces or =", &list("'\"Ada Lovelace\"'")),
+                ("a word, address or id", &list("ada@example.com")),
+                ("a phrase", &list("'\"Ada Lovelace\"'")),
                 ("a field of the body", &list("body.customer.id=42")),
                 ("a header", &list("headers.x-region=eu")),
                 ("a part of a field", &list("'body.title*=invoice'")),
@@ -301,7 +299,7 @@ fn empty_message(args: &ListArgs, selection: &EventSelection) -> String {
     )
 }
 
-/// The command that finds the search's first value anywhere, even in JSON inside a string.
+/// The command that finds the search's first value anywhere, even in a header or the path.
 fn list_containing(selection: &EventSelection) -> Hint {
     let text = match selection.search.values().first() {
         Some(value) => quoted(&printable(value)),

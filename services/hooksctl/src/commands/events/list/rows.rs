@@ -19,8 +19,6 @@ pub struct ListedEvent {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remainder {
     Nothing,
-    /// The search stopped early, so more events may match.
-    NotSearched,
     /// The limit has cut off the list.
     More,
 }

@@ -5,12 +5,9 @@ use super::rows::{ListedEvent, Remainder};
 use crate::args::period::PeriodBounds;
 use crate::args::search::EventSelection;
 use crate::client::Endpoint;
-use crate::output::note;
+use crate::output::Screen;
 use anyhow::Result;
 use hooks_subscribe_api::{ListQuery, Order};
-
-/// How many pages to request for a search. The server checks up to 1,000 events for each.
-const MAX_FILTERED_PAGES: u32 = 20;
 
 /// Calls `on_page` with the matching events of the selected source, or of all sources.
 pub(crate) async fn list_selection(
@@ -19,7 +16,7 @@ pub(crate) async fn list_selection(
     selection: &EventSelection,
     on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
 ) -> Result<Remainder> {
-    let search = selection.text.as_deref();
+    let search = &selection.subscribe_query();
     match &selection.source {
         Some(source) => list_source(endpoint, args, source, search, on_page).await,
         None => list_all(endpoint, args, search, on_page).await,
@@ -30,7 +27,7 @@ pub(crate) async fn list_selection(
 async fn list_all(
     endpoint: &Endpoint,
     args: &ListArgs,
-    search: Option<&str>,
+    search: &ListQuery,
     print: impl FnOnce(Vec<ListedEvent>) -> Result<()>,
 ) -> Result<Remainder> {
     let mut rows = Vec::new();
@@ -60,7 +57,7 @@ async fn list_source(
     endpoint: &Endpoint,
     args: &ListArgs,
     source: &str,
-    search: Option<&str>,
+    search: &ListQuery,
     mut on_page: impl FnMut(Vec<ListedEvent>) -> Result<()>,
 ) -> Result<Remainder> {
     let PeriodBounds { from, until } = args.period.bounds()?;
@@ -71,16 +68,16 @@ async fn list_source(
         until,
         provider_id: args.provider_id.clone(),
         event_type: args.event_type.clone(),
-        filter: None,
-        q: search.map(str::to_owned),
         order: args.asc.then_some(Order::OldestFirst),
         limit: i64::try_from(args.limit).ok(),
+        ..search.clone()
     };
 
     let mut missing = args.limit();
-    let mut page_count = 0;
+    let mut status: Option<Screen> = None;
     let mut pages = endpoint.event_pages(source, &query)?;
     while let Some(page) = pages.next().await? {
+        drop(status.take());
         let count = page.len();
         let rows = page.into_iter().take(missing).map(|event| ListedEvent {
             source: source.to_owned(),
@@ -97,17 +94,9 @@ async fn list_source(
         }
         missing -= count;
 
-        page_count += 1;
         let position = |next: ListQuery| if args.asc { next.after } else { next.before };
-        if query.q.is_some()
-            && page_count == MAX_FILTERED_PAGES
-            && let Some(number) = pages.next_query().and_then(position)
-        {
-            let option = if args.asc { "after" } else { "before" };
-            note(&format!(
-                "Searched up to {source}/{number}. Continue there with --{option} {number}."
-            ));
-            return Ok(Remainder::NotSearched);
+        if let Some(number) = pages.next_query().and_then(position) {
+            status = Some(Screen::showing(format!("searched to {source}/{number}")));
         }
     }
 

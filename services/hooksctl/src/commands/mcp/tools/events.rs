@@ -6,6 +6,7 @@ use crate::client::Endpoint;
 use crate::commands::events::search_hints;
 use crate::commands::mcp::arguments::{EventArgument, Limit, Search, Sequence, Source};
 use crate::commands::mcp::cursor::EventReader;
+use crate::commands::mcp::list::EventList;
 use crate::commands::mcp::summary::{McpEventSummary, short};
 use crate::commands::mcp::{Context, MAX_WAITS, body};
 use crate::error::{Exit, is_erased};
@@ -14,7 +15,6 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hooks_core::event::header;
 use hooks_filter::BodyFormat;
-use hooks_subscribe_api::ListQuery;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -23,8 +23,6 @@ use tokio::time::Instant;
 
 /// How many sources `list_sources` looks up concurrently. Each takes a request.
 const CONCURRENT_SOURCES: usize = 8;
-/// After this time, a search returns what it has found and where to continue.
-const SEARCH_TIME: Duration = Duration::from_secs(10);
 const DEFAULT_WAIT_SECONDS: u64 = 30;
 /// The longest wait. The official MCP clients give up after 60 seconds, and the last request to
 /// the relay can take another 5 seconds.
@@ -79,34 +77,20 @@ impl Tool for ListEvents {
 
     async fn call(self, context: &Context) -> Result<Value> {
         let endpoint = context.global.subscribe()?;
-        let deadline = Instant::now() + SEARCH_TIME;
         let Limit(limit) = self.limit.unwrap_or_default();
-        let mut query = ListQuery {
-            q: self.search.map(String::from),
+        let list = EventList {
+            endpoint: &endpoint,
+            source: &self.source,
+            search: self.search.map(String::from),
             before: self.before.map(|before| before.0),
-            ..ListQuery::default()
+            limit: limit.into(),
         };
+        let (events, next_before) = list.read(&context.global).await?;
 
-        let mut events = Vec::new();
-        loop {
-            query.limit = Some(i64::from(limit) - events.len() as i64);
-            let mut pages = endpoint.event_pages(&self.source, &query)?;
-            let page = pages.next().await?.unwrap_or_default();
-            events.extend(
-                page.iter()
-                    .map(|event| McpEventSummary::from_list_entry(&self.source, event)),
-            );
-            query.before = pages.next_query().and_then(|next: ListQuery| next.before);
-
-            let is_full = events.len() >= usize::from(limit);
-            if query.before.is_none() || is_full || Instant::now() >= deadline {
-                break;
-            }
-        }
-
-        let mut result = json!({"events": events, "next_before": query.before});
+        let mut result = json!({"events": events, "next_before": next_before});
         if events.is_empty() {
-            let hints = search_hints(&context.global, Some(&self.source), query.q.as_deref()).await;
+            let search = list.search.as_deref();
+            let hints = search_hints(&context.global, Some(&self.source), search).await;
             if !hints.is_empty() {
                 // A hint can quote a field name from an event, so it is untrusted.
                 let hints: Vec<String> = hints.iter().map(|hint| short(hint)).collect();

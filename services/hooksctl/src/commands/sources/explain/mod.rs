@@ -2,6 +2,7 @@
 
 mod rejected;
 
+use crate::args::BODY_LIMIT;
 use crate::args::{ConfigFile, Global, value};
 use crate::error::{CommandError, Exit};
 use crate::output::{Colour, Paint, line, note, prose};
@@ -10,7 +11,6 @@ use hooks_core::Secret;
 use hooks_verify::doctor::{self, Case, Diagnosis};
 use hooks_verify::{ChallengeResponse, RecordedRequest, VerifierSettings};
 use serde_json::{Map, Value, json};
-use std::io::Read;
 use std::path::PathBuf;
 use time::OffsetDateTime;
 
@@ -160,13 +160,13 @@ fn diagnose(
 
 fn read_recorded_request(args: &Args) -> Result<RecordedRequest> {
     let name = args.file.display();
-    let mut text = Vec::new();
     let result = if args.file.as_os_str() == "-" {
-        std::io::stdin().lock().read_to_end(&mut text)
+        BODY_LIMIT.read(std::io::stdin())
     } else {
-        std::fs::File::open(&args.file).and_then(|mut file| file.read_to_end(&mut text))
+        BODY_LIMIT.read_file(&args.file)
     };
-    result.map_err(|error| CommandError::usage(format!("{name} cannot be read: {error}")))?;
+    let text =
+        result.map_err(|error| CommandError::usage(format!("{name} cannot be read: {error}")))?;
 
     RecordedRequest::read(&text).map_err(|error| {
         CommandError::usage(format!("{name} is not a recorded request: {error}")).into()

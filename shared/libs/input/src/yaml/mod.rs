@@ -1,6 +1,8 @@
 //! Converts YAML to JSON. The YAML library is no longer maintained and may have to be replaced, so
 //! no other module uses it.
 
+mod expansion;
+
 use crate::FieldError;
 use serde_json::{Map, Value};
 
@@ -24,7 +26,7 @@ const MAX_OPEN_BRACKETS: usize = 1000;
 /// Parses one YAML document. Resolves anchors and rejects tags.
 ///
 /// # Errors
-/// If the text is not valid YAML, or is nested too deeply.
+/// If the text is not valid YAML, is nested too deeply, or its aliases repeat too much.
 pub fn parse(text: &str) -> Result<Value, YamlError> {
     if let Some(line) = first_too_deep_line(text) {
         let message = format!(
@@ -34,6 +36,13 @@ pub fn parse(text: &str) -> Result<Value, YamlError> {
         return Err(YamlError {
             line: Some(line),
             error: FieldError::new("", message),
+        });
+    }
+
+    if expansion::is_too_large(text) {
+        return Err(YamlError {
+            line: None,
+            error: FieldError::new("", expansion::TOO_LARGE),
         });
     }
 
