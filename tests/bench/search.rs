@@ -1,6 +1,6 @@
 //! `search`: looks for a rare value among 200,000 events of 10 KB. The baseline finds the same
 //! event with a condition that cannot use the index. The index should be twenty times as fast, and
-//! take at most a quarter of the space of the uncompressed bodies. The benchmark also prints how
+//! take at most a third of the space of the uncompressed bodies. The benchmark also prints how
 //! fast the inspector indexes these events.
 
 use crate::options::Options;
@@ -43,10 +43,9 @@ pub async fn run(options: &Options) {
         report.add(&format!("index {name}"), &unit, "inspector", value);
     }
 
-    let size = relay
-        .database
-        .query_one("select pg_total_relation_size('search_terms')", &[])
-        .await;
+    let sql = "select pg_total_relation_size('search_terms') \
+        + pg_total_relation_size('search_words')";
+    let size = relay.database.query_one(sql, &[]).await;
     report.add("size", "MB", "index", size.get::<_, i64>(0) as f64 / 1e6);
     report.add("size", "MB", "uncompressed bodies", body_bytes / 1e6);
 

@@ -16,7 +16,7 @@ const LARGE_TABLES: [&str; 4] = ["events", "deliveries", "attempts", "duplicates
 /// inspector's values per minute.
 const TABLES: &str = "select relname::text from pg_class
     where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p')
-        and not relispartition and relname not in ('search_terms', 'audit', 'samples')";
+        and not relispartition and relname not in ('search_terms', 'search_words', 'audit', 'samples')";
 /// The rows of the search index, those of them whose events are deleted, and the events that it
 /// lacks.
 const SEARCH_INDEX: &str = "with stored as materialized (

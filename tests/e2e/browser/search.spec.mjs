@@ -75,3 +75,38 @@ test("the search box completes types and fields, and the list is exported with i
   const lines = Buffer.concat(chunks).toString().trim().split("\n");
   expect(lines.map((line) => JSON.parse(line).sequence)).toEqual([4]);
 });
+
+test("a search that has found a few events goes on by itself until it has checked them all", async ({
+  page,
+  relay,
+}) => {
+  // No index helps with a comparison, and one request checks 2,000 events.
+  await relay.send("github", "order", { qty: 100, name: "Jürgen Müller" });
+  for (let round = 0; round < 21; round += 1) await relay.sendMany(100, "github", "push");
+  await relay.send("github", "order", { qty: 200, name: "ANNA MÜLLER" });
+
+  await openSearch(page, "qty>99");
+  await expect(rows(page)).toHaveCount(2);
+  await expect(page.locator("#searched-to")).toHaveCount(0);
+  await expect(page.locator("#older")).toBeHidden();
+  await checkView(page, "search-continued");
+  await rows(page).last().click();
+  await see(page, "Jürgen Müller");
+
+  await openSearch(page, "müller");
+  await expect(rows(page)).toHaveCount(2);
+});
+
+test("the period takes times as people type them", async ({ newPage, relay }) => {
+  await sendOrder(relay);
+  const page = await newPage({ timezoneId: "Asia/Tokyo" });
+  await page.goto("/events");
+
+  await page.getByText("Period").click();
+  await page.getByLabel("From").fill("yesterday");
+  await checkView(page, "period-typed");
+  await page.keyboard.press("Enter");
+
+  await page.waitForURL(/from=[\d-]+T15%3A00%3A00Z$/);
+  await expect(rows(page)).toHaveCount(1);
+});

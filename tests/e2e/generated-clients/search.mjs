@@ -110,13 +110,13 @@ for (let number = 0; number < QUERIES; number += 1) {
   );
   const searched = await sequences(
     inspector,
-    `/api/events?source=billing&limit=100&q=${encodeURIComponent(query)}`,
+    `/api/events?source=billing&limit=100&whole_values=true&q=${encodeURIComponent(query)}`,
   );
   assert.deepEqual(searched, expected, query);
   // Subscribe has no index, so each search reads all payloads.
   if (number % 8 === 0) {
     assert.deepEqual(
-      await sequences(subscribe, `/subscribe/billing/events?q=${encodeURIComponent(query)}`),
+      await sequences(subscribe, `/subscribe/billing/events?whole_values=true&q=${encodeURIComponent(query)}`),
       expected,
       query,
     );

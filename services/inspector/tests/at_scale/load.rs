@@ -87,22 +87,24 @@ pub async fn load() -> TestDb {
     tokio::join!(index(&db), scripts);
     store_signing_secrets(&db).await;
 
-    client
-        .batch_execute(
-            "alter role hooks_inspector set auto_explain.log_min_duration = 0;
-             alter role hooks_inspector set auto_explain.log_analyze = on;
-             alter role hooks_inspector set auto_explain.log_buffers = on;
-             alter role hooks_inspector set auto_explain.log_timing = off;
-             alter role hooks_inspector set auto_explain.log_format = json",
-        )
-        .await
-        .expect("plans are logged");
+    log_plans(&db).await;
 
     println!(
         "created the large database in {:.0} s",
         began.elapsed().as_secs_f64()
     );
     db
+}
+
+/// Logs the plan of everything that the inspector's role runs. The server needs `auto_explain`.
+pub async fn log_plans(db: &TestDb) {
+    let sql = "alter role hooks_inspector set auto_explain.log_min_duration = 0;
+        alter role hooks_inspector set auto_explain.log_analyze = on;
+        alter role hooks_inspector set auto_explain.log_buffers = on;
+        alter role hooks_inspector set auto_explain.log_timing = off;
+        alter role hooks_inspector set auto_explain.log_format = json";
+    let client = db.client().await;
+    client.batch_execute(sql).await.expect("plans are logged");
 }
 
 /// Gives each subscription that gets events an encrypted signing secret.

@@ -3,6 +3,7 @@
 //! limits pages, partitions and scans. Times are only printed. `.ci/run scale` runs it.
 
 mod aged;
+mod axes;
 mod bounds;
 mod load;
 mod long_day;

@@ -180,17 +180,18 @@ async fn right_guess_of_a_credential_gets_the_same_response_as_a_wrong_one() {
     }
 }
 
-/// The events that have an entry in the index, as anybody with a copy of the table can work out.
+/// The events that have an entry in the index. Both of its tables must have the same ones.
 async fn events_in_index(app: &TestApp) -> BTreeSet<i64> {
+    let events = events_in(app, "search_terms").await;
+    assert_eq!(events, events_in(app, "search_words").await);
+    events
+}
+
+/// The events that have an entry in a table, as anybody with a copy of it can work out.
+async fn events_in(app: &TestApp, table: &str) -> BTreeSet<i64> {
     let mut sequences = BTreeSet::new();
-    for row in app
-        .db
-        .query(
-            "select last_sequence, terms from search_terms where source = 'alpha'",
-            &[],
-        )
-        .await
-    {
+    let sql = format!("select last_sequence, terms from {table} where source = 'alpha'");
+    for row in app.db.query(&sql, &[]).await {
         // Entries are stored as differences, in LEB128. The low ten bits of an entry are the
         // event's position in its block.
         let first = row.get::<_, i64>(0) & !1023;
@@ -241,15 +242,91 @@ async fn index_has_no_entry_of_an_erased_event() {
 
     let erased = [5, 1_023, 1_024, 1_030];
     erase(&app, &admin, &erased).await;
+    assert!(
+        events_in(&app, "search_words")
+            .await
+            .is_disjoint(&erased.into())
+    );
+    app.indexed().await;
     let others: BTreeSet<i64> = (1..=1_030).filter(|n| !erased.contains(n)).collect();
     assert_eq!(events_in_index(&app).await, others);
     assert_eq!(search(&app, &admin, "tel6").await, [6]);
     assert_eq!(search(&app, &admin, "tel1029").await, [1_029]);
 
     // An indexer that comes after the erasure adds nothing for them.
-    app.db.execute("delete from search_terms", &[]).await;
+    let empty = "with terms as (delete from search_terms) delete from search_words";
+    app.db.execute(empty, &[]).await;
     app.indexed().await;
     assert_eq!(events_in_index(&app).await, others);
+}
+
+/// The state after the migration that has added the table, or after an older inspector has indexed.
+#[tokio::test]
+async fn words_are_found_before_and_after_the_indexer_has_added_them() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let name = |n| json!({"name": if n % 1_000 == 7 { "Jürgen Müller" } else { "Ada Byron" }});
+    let bodies: Vec<String> = (1..=3_100).map(|n| name(n).to_string()).collect();
+    app.db.append_bodies(&NewEvent::of("alpha"), &bodies).await;
+    app.indexed().await;
+
+    let migration = include_str!("../../../../migrations/0116_index_words.sql");
+    let (_, marks) = migration
+        .split_once("-- With these marks")
+        .expect("the marks");
+    let marks = &marks[marks.find("insert").unwrap()..marks.find(';').unwrap()];
+    let client = app.db.client().await;
+    let run = async |sql: &str| client.batch_execute(sql).await.expect(sql);
+
+    for refill in [marks, ""] {
+        run("select pg_advisory_lock(7523094288207667817); delete from search_words").await;
+        run(refill).await;
+        assert_eq!(
+            search(&app, &admin, "müller").await,
+            [7, 1_007, 2_007, 3_007]
+        );
+
+        run("select pg_advisory_unlock_all()").await;
+        app.indexed().await;
+        assert_eq!(events_in_index(&app).await.len(), 3_100);
+        assert_eq!(
+            search(&app, &admin, "müller").await,
+            [7, 1_007, 2_007, 3_007]
+        );
+    }
+
+    // A search that read every body would now find them all.
+    run(r#"update events set body = '{"name": "Herr Müller"}'"#).await;
+    assert_eq!(
+        search(&app, &admin, "müller").await,
+        [7, 1_007, 2_007, 3_007]
+    );
+}
+
+#[tokio::test]
+async fn typed_times_become_exact_and_no_period_ends_before_its_start() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "root@example.com", &[]).await;
+    let get = async |path: &str| app.get(As::Browser(&ada), path).await;
+
+    let typed = get("/events?q=a&from=2026-07-09+9:00&until=1799146800&zone=Asia/Tokyo").await;
+    let exact = "/events?q=a&from=2026-07-09T00%3A00%3A00Z&until=2027-01-05T11%3A00%3A00Z";
+    assert_eq!(typed.header("location"), Some(exact));
+    assert_eq!(get(exact).await.status, 200);
+    assert_eq!(get("/events?last=1w").await.status, 200);
+    assert_eq!(get("/audit?from=yesterday").await.status, 303);
+    assert!(
+        get("/events?from=soon")
+            .await
+            .text()
+            .contains("how long ago")
+    );
+
+    for path in ["/events", "/api/events", "/api/deliveries", "/api/audit"] {
+        let period = "from=2026-02-01T00:00:00Z&until=2026-01-01T00:00:00Z";
+        let text = get(&format!("{path}?{period}")).await.text();
+        assert!(text.contains("before the start"), "{path}: {text}");
+    }
 }
 
 #[tokio::test]
@@ -286,6 +363,7 @@ async fn erasure_removes_the_entries_that_the_indexer_is_writing() {
     };
 
     tokio::join!(erase(&app, &admin, &[1]), finish);
+    app.indexed().await;
 
     assert_eq!(events_in_index(&app).await, BTreeSet::from([2]));
 }
@@ -378,8 +456,8 @@ async fn page_and_its_export_find_values_in_any_case_and_explain_misses() {
     app.indexed().await;
 
     for (text, count, advice) in [
-        ("ADA@example.com", 2, "whole values only"),
-        ("\"ZOË STRAUSS\"", 1, "whole values only"),
+        ("ADA@example.com", 2, ""),
+        ("\"ZOË STRAUSS\"", 1, ""),
         ("to=ada@example.com", 1, ""),
         ("wamid.NQ==", 1, ""),
         ("a:b", 1, ""),
@@ -425,8 +503,8 @@ async fn page_tries_the_phrase_only_if_the_words_find_nothing() {
             .await
     };
 
-    let redirect = get("source=alpha&q=ada+lovelace").await;
-    let query = "source=alpha&q=%22ada%20lovelace%22&words=ada%20lovelace";
+    let redirect = get("source=alpha&q=name%3DAda+Lovelace").await;
+    let query = "source=alpha&q=name%3D%22Ada%20Lovelace%22&words=name%3DAda%20Lovelace";
     assert_eq!(
         redirect.header("location"),
         Some(format!("/events?{query}").as_str())
@@ -437,9 +515,9 @@ async fn page_tries_the_phrase_only_if_the_words_find_nothing() {
     assert!(page.contains("id=\"event-alpha-1\""), "{page}");
 
     for (query, count) in [
-        ("q=Grace+Hopper", 1),
+        ("q=Grace+Hopper", 2),
         ("q=Alan+Turing", 0),
-        ("q=ada+lovelace&words=ada+lovelace", 0),
+        ("q=name%3DAda+Lovelace&words=name%3DAda+Lovelace", 0),
     ] {
         let page = get(query).await;
         assert_eq!(page.status, 200, "{query}");
@@ -453,7 +531,7 @@ async fn page_tries_the_phrase_only_if_the_words_find_nothing() {
 
     assert_eq!(
         search(&app, &app.admin_token().await, "ada lovelace").await,
-        [0; 0]
+        [1]
     );
 }
 

@@ -339,11 +339,12 @@ impl TestApp {
 
     /// Waits until all events are in the search index.
     pub async fn indexed(&self) {
-        let sql = "select coalesce(sum(h.last_sequence - coalesce(t.last_sequence, 0)), 0)::bigint
-            from source_heads h
-            left join (
-                select source, max(last_sequence) as last_sequence from search_terms group by source
-            ) t using (source)";
+        let sql = "select coalesce(sum(h.last_sequence - least(
+                (select coalesce(max(last_sequence), 0) from search_terms where source = h.source),
+                (select coalesce(max(last_sequence), 0) from search_words
+                    where source = h.source and slice >= -1))), 0)::bigint
+                + (select count(*) from search_words where slice = -2)
+            from source_heads h";
 
         until(TIMEOUT, "the search index", async || {
             let behind: i64 = self.db.query_one(sql, &[]).await.get(0);

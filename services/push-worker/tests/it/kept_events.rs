@@ -128,7 +128,8 @@ async fn days_after_a_kept_event_are_neither_counted_nor_left_in_the_search_inde
     rig.run(
         "update subscription_cursors set cursor = 3004;
          insert into search_terms (source, slice, last_sequence, terms, format)
-         select 'render', 0, unnest('{1023, 2047, 3004}'::bigint[]), '', 3",
+         select 'render', 0, unnest('{1023, 2047, 3004}'::bigint[]), '', 3;
+         insert into search_words select source, slice, last_sequence, terms from search_terms",
     )
     .await;
 
@@ -139,9 +140,11 @@ async fn days_after_a_kept_event_are_neither_counted_nor_left_in_the_search_inde
         .query_one("select count_after('render', 0)", &[])
         .await;
     assert_eq!(stored.get::<_, i64>(0), 2);
-    let blocks = "select array_agg(last_sequence order by last_sequence) from search_terms";
-    let blocks: Vec<i64> = rig.db.query_one(blocks, &[]).await.get(0);
-    assert_eq!(blocks, [1023, 3004]);
+    for table in ["search_terms", "search_words"] {
+        let blocks = format!("select array_agg(last_sequence order by last_sequence) from {table}");
+        let blocks: Vec<i64> = rig.db.query_one(&blocks, &[]).await.get(0);
+        assert_eq!(blocks, [1023, 3004], "{table}");
+    }
 }
 
 #[tokio::test]

@@ -410,7 +410,8 @@ async fn last_day_of_a_quiet_source_is_forgotten_after_its_next_event() {
             insert into duplicates (source, sequence, received_at, count, latest)
             select source, sequence, received_at, 1, '{}' from events where source = 'short';
             insert into search_terms (source, slice, last_sequence, terms, format)
-            values ('short', -1, 2, '', 3), ('short', -1, 3, '', 3)";
+            values ('short', -1, 2, '', 3), ('short', -1, 3, '', 3);
+            insert into search_words select source, slice, last_sequence, terms from search_terms";
         db.client().await.batch_execute(rows).await.expect("rows");
         let connection = open(&db).await;
         let left = async |table: &str| {
@@ -433,6 +434,7 @@ async fn last_day_of_a_quiet_source_is_forgotten_after_its_next_event() {
         run(&connection).await;
         assert_eq!(left("events").await, 1);
         assert_eq!(left("search_terms").await, 1);
+        assert_eq!(left("search_words").await, 1);
         assert_eq!(left("event_days").await, 1);
     }
 }

@@ -159,7 +159,8 @@ async fn retention_below_a_day_also_deletes_the_rows_that_refer_to_deleted_event
         insert into duplicates (source, sequence, received_at, count, latest)
         select source, sequence, received_at, 1, '{}' from events where sequence in (2, 2000, 3600);
         insert into search_terms (source, slice, last_sequence, terms, format)
-        select 'brief', 0, unnest('{1023, 1500, 2047, 3071, 4000}'::bigint[]), '', 3";
+        select 'brief', 0, unnest('{1023, 1500, 2047, 3071, 4000}'::bigint[]), '', 3;
+        insert into search_words select source, slice, last_sequence, terms from search_terms";
     rig.db
         .client()
         .await
@@ -186,6 +187,10 @@ async fn retention_below_a_day_also_deletes_the_rows_that_refer_to_deleted_event
     );
     assert_eq!(
         left("select last_sequence from search_terms order by 1").await,
+        [1023, 2047, 4000]
+    );
+    assert_eq!(
+        left("select last_sequence from search_words order by 1").await,
         [1023, 2047, 4000]
     );
 }

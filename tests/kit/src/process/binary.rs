@@ -91,19 +91,14 @@ fn find_newer_source(binary: &Path) -> Option<PathBuf> {
     sources.find(|source| modified_at(source) > built_at)
 }
 
-/// `target/<profile>`. Tests run from `deps` in it, examples from `examples`, and benchmarks
-/// directly from it.
+/// `target/<profile>`, which Cargo marks with its lock file. Tests and examples run from folders
+/// below it. A program that was copied elsewhere gets its own folder.
 fn profile_dir() -> PathBuf {
     let exe = std::env::current_exe().expect("the path of the running test");
     let dir = exe.parent().expect("a directory above the running test");
 
-    let is_subfolder = dir.ends_with("deps") || dir.ends_with("examples");
-    let dir = if is_subfolder {
-        dir.parent().expect("the profile's directory")
-    } else {
-        dir
-    };
-    dir.to_owned()
+    let profile = dir.ancestors().find(|dir| dir.join(".cargo-lock").exists());
+    profile.unwrap_or(dir).to_owned()
 }
 
 /// A command with [`FIXED_VARIABLES`], [`INHERITED_VARIABLES`] and `env` as its whole environment.

@@ -17,7 +17,7 @@ async fn restore(relay: Relay) -> Relay {
         delete from event_days where source <> 'old';
         delete from source_heads where source = 'new';
         update source_heads set last_sequence = 1 where source = 'old';
-        truncate sequence_gaps, search_terms;
+        truncate sequence_gaps, search_terms, search_words;
         update log_state set floor = 0";
     relay
         .db

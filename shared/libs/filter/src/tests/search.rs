@@ -1,8 +1,24 @@
 //! Searches with bare values.
 
-use crate::{Document, EventParts, EventSearch, Filter, SearchableEvent};
+use crate::{Document, EventParts, EventSearch, Filter, Folding, SearchableEvent};
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::RngSeed;
+use std::collections::HashSet;
 
 fn finds(search: &str, content_type: &str, body: &str) -> bool {
+    let search = EventSearch::parse(search).expect(search);
+    with_event(content_type, body, |event| search.matches(event))
+}
+
+fn finds_whole_values(search: &str, body: &str) -> bool {
+    let search = EventSearch::parse(search)
+        .expect(search)
+        .with_whole_values(true);
+    with_event("application/json", body, |event| search.matches(event))
+}
+
+fn with_event<T>(content_type: &str, body: &str, read: impl Fn(&SearchableEvent<'_>) -> T) -> T {
     let headers = [("Content-Type", content_type), ("X-Region", " eu ")];
     let document = Document::event(&EventParts {
         event_type: Some("order.paid, order.sent"),
@@ -18,7 +34,7 @@ fn finds(search: &str, content_type: &str, body: &str) -> bool {
         has_credential_in_body: false,
     };
 
-    EventSearch::parse(search).expect(search).matches(&event)
+    read(&event)
 }
 
 #[test]
@@ -40,6 +56,7 @@ fn bare_value_matches_whole_values_but_no_names_or_credentials() {
         "",
     ] {
         assert!(finds(search, "application/json", body), "{search}");
+        assert!(finds_whole_values(search, body), "{search}");
     }
 
     for search in [
@@ -82,5 +99,135 @@ fn filters_reject_bare_values() {
             EventSearch::parse(typo).is_ok() && Filter::read(typo).is_err(),
             "{typo}"
         );
+    }
+}
+
+#[test]
+fn bare_value_matches_whole_words_in_any_case_and_normal_form() {
+    for (search, value, is_found) in [
+        ("müller", "Jürgen Müller", true),
+        ("müller", "JÜRGEN MÜLLER", true),
+        ("müller", "Mu\u{308}ller, Jürgen", true),
+        ("müller", r"J\u00fcrgen M\u00fcller", true),
+        ("müller", r#"{\"name\": \"M\\u00fcller\"}"#, true),
+        ("müller", r"Hello,\nMüller.", true),
+        ("müller", "Müller-Lüdenscheidt", true),
+        ("strasse", "Lange Straße 1", true),
+        ("\"jürgen müller\"", "Dr. Jürgen  Müller", true),
+        ("ada@example.com", "Ada <ada@example.com>", true),
+        ("cus_123", "https://shop.example/cus_123?a=b", true),
+        ("田中", "こんにちは田中さん", true),
+        ("müller", "Müllerstraße", false),
+        ("muller", "Müller", false),
+        ("\"müller jürgen\"", "Jürgen Müller", false),
+        ("ada@example.com", "to mary.ada@example.com", false),
+        ("ada@example.com", "to ada@example.com.au", false),
+        ("cus_123", "for cus_1234", false),
+        ("12", "paid 12.50", false),
+    ] {
+        let body = format!(r#"{{"a": "{value}"}}"#);
+        let found = finds(search, "application/json", &body);
+
+        assert_eq!(found, is_found, "{search} in {value}");
+        assert!(!finds_whole_values(search, &body), "{search} in {value}");
+    }
+}
+
+#[test]
+fn words_are_found_in_xml_and_forms_but_not_in_credentials() {
+    let form = "application/x-www-form-urlencoded";
+    assert!(finds("müller", "text/xml", "<name>Jürgen Müller</name>"));
+    assert!(finds("müller", form, "name=J%C3%BCrgen+M%C3%BCller"));
+
+    for body in [r#"{"pin": "is 1234"}"#, r#"{"a": {"pin": ["is 1234"]}}"#] {
+        assert!(!finds("1234", "application/json", body), "{body}");
+    }
+}
+
+/// The index has only words for a search by whole value, so case must not change them.
+#[test]
+fn folding_ignores_the_case_of_every_character() {
+    for character in '\0'..='\u{1ffff}' {
+        let [text, upper] = [character.to_string(), character.to_uppercase().collect()];
+        let fold = |text: &str| Folding::Strict.fold(text);
+        assert_eq!(fold(&text), fold(&upper), "{character:?}");
+    }
+}
+
+/// Pieces that fold, decompose, link or separate words.
+const PIECES: [&str; 30] = [
+    "a", "S", "ss", "ß", "ü", "u\u{308}", "\u{308}", "İ", "i", "ﬁ", "K", "k", "\u{ad}", "½", "1",
+    "田", "한", "😀", " ", "\u{a0}", "\n", "-", ".", "@", "_", "/", "\\", "\"", "’", "u00fc",
+];
+
+/// Writes a JSON string, with `\u` escapes for the characters whose bit is set in `escaped`.
+fn json_string(text: &str, escaped: u32) -> String {
+    let write = |(position, character): (usize, char)| -> String {
+        if escaped.rotate_right(position as u32) & 1 == 0 {
+            let quoted = serde_json::Value::from(character.to_string()).to_string();
+            return quoted[1..quoted.len() - 1].to_owned();
+        }
+        let units = character.encode_utf16(&mut [0; 2]).to_vec();
+        units.iter().map(|unit| format!("\\u{unit:04x}")).collect()
+    };
+    format!(
+        "\"{}\"",
+        String::from_iter(text.chars().enumerate().map(write))
+    )
+}
+
+fn text(length: std::ops::Range<usize>) -> impl Strategy<Value = String> {
+    prop::collection::vec(select(&PIECES[..]), length).prop_map(|pieces| pieces.concat())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 4000,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+
+    /// Neither the precheck nor an index of the words may rule out an event that matches.
+    #[test]
+    fn shortcuts_agree_with_the_full_matcher(
+        (before, wanted, after) in (text(0..3), text(1..4), text(0..3)),
+        [inner_escapes, escapes, name_escapes] in any::<[u32; 3]>(),
+        nesting in 0..3,
+    ) {
+        let mut value = [before.as_str(), &wanted, &after].concat();
+        if nesting == 1 {
+            value = format!("[{}]", json_string(&value, inner_escapes & escapes.swap_bytes()));
+        }
+        let (content_type, body) = if nesting == 2 {
+            ("text/plain", format!("<a>{value}</a>"))
+        } else {
+            let name = json_string("key", name_escapes);
+            let value = json_string(&value, escapes & name_escapes.swap_bytes());
+            ("application/json", format!("{{{name}: {value}}}"))
+        };
+
+        let quoted = |text: &str| serde_json::Value::from(text).to_string();
+        let searches = [
+            (quoted(&wanted), false),
+            (quoted(&wanted.to_uppercase()), false),
+            (quoted(&wanted), true),
+            (format!("key={}", quoted(&value)), false),
+            (format!("key*={}", quoted(&wanted)), false),
+            (format!("key^={}", quoted(&(before + &wanted))), false),
+        ];
+        for (text, whole_values) in searches {
+            let Ok(search) = EventSearch::parse(&text) else { continue };
+            let search = search.with_whole_values(whole_values);
+            let (fast, full, words) = with_event(content_type, &body, |event| {
+                let mut words = HashSet::new();
+                event.each_word(&mut |word| drop(words.insert(word.to_owned())));
+                (search.matches_after(event, true), search.matches_after(event, false), words)
+            });
+
+            prop_assert_eq!(fast, full, "{} in {}", text, body);
+            let is_indexed = search.words().all(|word| words.contains(word));
+            prop_assert!(!full || is_indexed, "{} in {}", text, body);
+        }
     }
 }

@@ -1,0 +1,48 @@
+//! Endless and explosive input is refused with its limit.
+
+use crate::support::relay::{as_admin, assert_says, whole_relay};
+use hooks_testkit::process;
+
+#[tokio::test]
+async fn endless_files_are_refused() {
+    let relay = whole_relay("").await;
+
+    for (command, limit) in [
+        ("send demo --data @/dev/zero", "64 MiB"),
+        ("send demo --config /dev/zero", "8 MiB"),
+        ("sources explain /dev/zero --source demo", "64 MiB"),
+        (
+            "replay demo/1 --to https://localhost:9 --ca-file /dev/zero",
+            "8 MiB",
+        ),
+    ] {
+        let output = as_admin(&relay)
+            .run(&Vec::from_iter(command.split(' ')))
+            .await;
+        assert_says(&output, 2, &[limit]);
+    }
+
+    let env = as_admin(&relay).env();
+    let env: Vec<_> = env.iter().map(|(name, value)| (*name, &**value)).collect();
+    let list = ["events", "list", "--containing", "-"];
+    let output = process::run("hooksctl", &list, &env, &[b'a'; 70_000]).await;
+    assert_says(&output, 2, &["64 KiB"]);
+}
+
+#[tokio::test]
+async fn settings_whose_aliases_would_fill_the_memory_are_refused() {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    let yaml = format!(
+        "a: &a {}\nb: [{}]",
+        "x".repeat(1 << 20),
+        "*a, ".repeat(5_000)
+    );
+    std::fs::write(&file, yaml).expect("written");
+
+    let send = ["send", "demo", "--config", file.path().to_str().unwrap()];
+    assert_says(
+        &process::run("hooksctl", &send, &[], b"").await,
+        2,
+        &["aliases"],
+    );
+}
