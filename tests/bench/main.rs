@@ -26,6 +26,7 @@ mod relay;
 mod report;
 mod search;
 mod search_index;
+mod selection;
 mod soak;
 mod statements;
 mod sustained;
@@ -73,6 +74,7 @@ async fn compare(options: &Options) {
         Scenario::PushFilter => push_filter::run(options).await,
         Scenario::Search => search::run(options).await,
         Scenario::SearchIndex => search_index::run(options).await,
+        Scenario::Selection => selection::run(options).await,
         Scenario::Sustained => sustained::run(options).await,
         Scenario::TailLatency => tail_latency::run(options).await,
         Scenario::Verify => verify::run(options),

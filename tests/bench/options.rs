@@ -21,6 +21,7 @@ pub enum Scenario {
     PushFilter,
     Search,
     SearchIndex,
+    Selection,
     /// Runs the whole relay through failures, and fails if it loses events or grows
     Soak,
     Sustained,

@@ -82,7 +82,7 @@ impl ScenarioResults {
     }
 
     /// Whether `--only` allows this case.
-    fn is_selected(&self, name: &str) -> bool {
+    pub fn is_selected(&self, name: &str) -> bool {
         let only = &self.options.only;
         only.is_empty() || only.iter().any(|end| name.ends_with(end))
     }

@@ -2,9 +2,7 @@
 
 use hooks_push_api::Outcome;
 use parking_lot::Mutex;
-use prometheus_client::encoding::{
-    EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelValueEncoder, MetricEncoder,
-};
+use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -28,45 +26,20 @@ pub struct OutcomeLabel {
 /// The label `subscription`, whose value is the subscription's name.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct SubscriptionLabel {
-    pub subscription: EscapedName,
+    pub subscription: String,
 }
 
 impl SubscriptionLabel {
     pub fn new(name: String) -> Self {
-        Self {
-            subscription: name.into(),
-        }
+        Self { subscription: name }
     }
 }
 
 /// The labels of a subscription that is lagging.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct LaggingLabels {
-    pub subscription: EscapedName,
+    pub subscription: String,
     pub limited_by: &'static str,
-}
-
-/// A name that a user has chosen, escaped for a label.
-///
-/// `prometheus_client` doesn't escape label values, so a single `"` in a name would make the whole
-/// output unparsable.
-#[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
-pub struct EscapedName(String);
-
-impl From<String> for EscapedName {
-    fn from(name: String) -> Self {
-        Self(
-            name.replace('\\', r"\\")
-                .replace('"', r#"\""#)
-                .replace('\n', r"\n"),
-        )
-    }
-}
-
-impl EncodeLabelValue for EscapedName {
-    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> std::fmt::Result {
-        EncodeLabelValue::encode(&self.0, encoder)
-    }
 }
 
 /// A gauge that has no sample while its value is unknown.

@@ -133,7 +133,7 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
 }
 
 #[tokio::test]
-async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
+async fn search_with_a_listeners_token_scans_every_event() {
     let relay = whole_relay("").await;
     fill(&relay, 2_010).await;
     let as_listener = async |more: &[&str]| {
@@ -150,22 +150,12 @@ async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
             "{}",
             running.logs()
         );
-        (sequences(&running.stdout()), running.logs())
+        sequences(&running.stdout())
     };
 
-    // The command stops after 20 pages, which have at most 100 events that match.
-    let (found, logs) = as_listener(&["method=POST", "--limit", "5000"]).await;
-    let end = found.last().expect("an event");
-    assert!(
-        logs.contains(&format!(
-            "Searched up to demo/{end}. Continue there with --before {end}."
-        )),
-        "{logs}"
-    );
-    assert_eq!(
-        as_listener(&["3", "--before", &end.to_string()]).await.0,
-        [3]
-    );
+    let all = as_listener(&["method=POST", "--limit", "5000"]).await;
+    assert_eq!(all, Vec::from_iter((1..=2_010).rev()));
+    assert_eq!(as_listener(&["3"]).await, [3]);
 }
 
 #[tokio::test]

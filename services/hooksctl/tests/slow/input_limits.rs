@@ -1,7 +1,8 @@
 //! Endless and explosive input is refused with its limit.
 
-use crate::support::relay::{as_admin, assert_says, whole_relay};
+use crate::support::relay::{assert_says, whole_relay};
 use hooks_testkit::process;
+use hooks_testkit::relay::ADMIN;
 
 #[tokio::test]
 async fn endless_files_are_refused() {
@@ -10,19 +11,20 @@ async fn endless_files_are_refused() {
     for (command, limit) in [
         ("send demo --data @/dev/zero", "64 MiB"),
         ("send demo --config /dev/zero", "8 MiB"),
-        ("sources explain /dev/zero --source demo", "64 MiB"),
+        ("sources explain /dev/zero --verifier github", "64 MiB"),
         (
             "replay demo/1 --to https://localhost:9 --ca-file /dev/zero",
             "8 MiB",
         ),
     ] {
-        let output = as_admin(&relay)
+        let output = relay
+            .hooksctl(ADMIN)
             .run(&Vec::from_iter(command.split(' ')))
             .await;
         assert_says(&output, 2, &[limit]);
     }
 
-    let env = as_admin(&relay).env();
+    let env = relay.hooksctl(ADMIN).env();
     let env: Vec<_> = env.iter().map(|(name, value)| (*name, &**value)).collect();
     let list = ["events", "list", "--containing", "-"];
     let output = process::run("hooksctl", &list, &env, &[b'a'; 70_000]).await;

@@ -22,7 +22,8 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
         ("list demo --after 1", 0, "demo/3 demo/2", ""),
         ("list demo --before 3 --asc", 0, "demo/1 demo/2", ""),
         ("list old", 0, "old/1", ""),
-        ("list ADA@example.com", 0, "old/1 demo/1", ""),
+        ("list ADA@example.com", 0, "demo/3 old/1 demo/1", ""),
+        ("list ADA@example.com --whole-values", 0, "old/1 demo/1", ""),
         ("list to=ada@example.com", 0, "demo/1", ""),
         ("list wamid.HBgLMTU1NTAxMjM0NQ==", 0, "demo/2", ""),
         ("list demo type:a.x", 0, "", "write `type=a.x`"),
@@ -32,7 +33,7 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
         ("export", 0, "demo/1 demo/2 demo/3 old/1.", "the 2 sources"),
         ("export old", 0, "old/1.", ""),
         (
-            "export ada@example.com",
+            "export ada@example.com --whole-values",
             0,
             "demo/1 old/1.",
             "use --containing",
@@ -52,7 +53,7 @@ async fn list_and_export_search_all_sources_including_removed_ones() {
 
     assert_eq!(
         names(&events(&relay, TOKEN, "export ada@example.com").await),
-        "demo/1."
+        "demo/1 demo/3."
     );
     assert_says(&events(&relay, TOKEN, "export old").await, 3, &[]);
 

@@ -521,12 +521,12 @@ async fn empty_results_say_what_to_do() {
         0,
         "
 No events of demo match `body.order.id=43`. Search for
-  a whole value:           hooksctl events list demo ada@example.com
-  one with spaces or =:    hooksctl events list demo '\"Ada Lovelace\"'
-  a field of the body:     hooksctl events list demo body.customer.id=42
-  a header:                hooksctl events list demo headers.x-region=eu
-  a part of a field:       hooksctl events list demo 'body.title*=invoice'
-  a text anywhere:         hooksctl events list demo --containing TEXT",
+  a word or an id:        hooksctl events list demo ada@example.com
+  a phrase:               hooksctl events list demo '\"Ada Lovelace\"'
+  a field of the body:    hooksctl events list demo body.customer.id=42
+  a header:               hooksctl events list demo headers.x-region=eu
+  a part of a field:      hooksctl events list demo 'body.title*=invoice'
+  a text anywhere:        hooksctl events list demo --containing TEXT",
     )
     .await;
 

@@ -94,8 +94,8 @@ async fn measure(shape: Shape) -> Vec<Cost> {
                 .clone()
                 .map(|round| round.executions.len())
                 .min()
-                .unwrap() as i64,
-            pages: rounds.map(plans::Request::pages).min().unwrap(),
+                .expect("a round") as i64,
+            pages: rounds.map(plans::Request::pages).min().expect("a round"),
         }
     };
     QUESTIONS.iter().map(cheapest).collect()

@@ -47,7 +47,7 @@ async fn bare_value_is_found_in_every_part_of_an_event() {
             ..none
         },
         Stored {
-            body: br#"{"wanted": "not wanted"}"#,
+            body: br#"{"wanted": "unwanted"}"#,
             ..none
         },
     ];

@@ -42,11 +42,11 @@ fn calls() -> Vec<(&'static str, String)> {
     vec![
         (
             "events::LIST",
-            format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50"),
+            format!("array['alpha'], array[0], array[3], array[50], false, {today}, {tomorrow}"),
         ),
         (
-            "events::SEARCH",
-            format!("array['alpha'], array[3], true, {today}, {tomorrow}, 50, 1000"),
+            "events::CONTENTS",
+            format!("array['alpha'], array[0], array[3], true, {today}, {tomorrow}"),
         ),
         (
             "events::SHOW",
@@ -67,7 +67,7 @@ fn calls() -> Vec<(&'static str, String)> {
         ),
         (
             "events::OLDEST",
-            format!("true, array[1], array[3], 'alpha', {today}, {tomorrow}, 50, 1000"),
+            format!("array[1], array[3], 'alpha', {today}, {tomorrow}, 50, 1000"),
         ),
         (
             "events::AFTER",

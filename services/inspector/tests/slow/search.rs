@@ -68,8 +68,11 @@ async fn search_for_random_values_agrees_with_a_scan() {
     for round in 0..hooks_testkit::small_or_full(20, 60) {
         let of_event = values.choose(&mut random).expect("an event");
         let wanted: Vec<&String> = of_event.sample(&mut random, 1 + round % 2).collect();
-        let has_all =
-            |event_values: &[String]| wanted.iter().all(|value| event_values.contains(value));
+        // A minus sign is no part of a word.
+        let is_in = |value: &String, texts: &[String]| {
+            texts.contains(value) || texts.contains(&format!("-{value}"))
+        };
+        let has_all = |texts: &[String]| wanted.iter().all(|value| is_in(value, texts));
         let expected: Vec<i64> = (1..)
             .zip(&values)
             .filter(|(_, event_values)| has_all(event_values))
@@ -551,7 +554,7 @@ async fn hints_come_only_from_sources_that_the_caller_may_see() {
 
     for (query, hint) in [
         ("currency=jpy", "order.currency=jpy"),
-        ("Permanent", "Message*=Permanent"),
+        ("Message.a=Permanent", "Message*=Permanent"),
     ] {
         for path in [
             "/events?",

@@ -19,7 +19,7 @@ async fn events_are_searched_on_the_standby_unless_it_lags() {
     let db = TestDb::on(&primary).await;
     let standby = primary.standby().await;
     let link = Proxy::to(standby.address()).await;
-    let searches = link.count(At::statement("events::SEARCH"));
+    let searches = link.count(At::statement("events::CONTENTS"));
     let bodies = link.count(At::statement("stored_body::BODY"));
 
     let url = link.url(&db.url_for("inspector"));
@@ -46,7 +46,7 @@ async fn events_are_searched_on_the_standby_unless_it_lags() {
     assert_eq!(bodies.fired(), 1, "the body came from the primary");
 
     link.clear_trips();
-    let cut = link.cut_when(At::statement("events::SEARCH"), Cut::Before);
+    let cut = link.cut_when(At::statement("events::CONTENTS"), Cut::Before);
     assert_eq!(
         count_listed(&app, &admin, "/api/events?q=body.order=7").await,
         2,

@@ -219,7 +219,8 @@ async fn invalid_parameters_are_rejected_by_name() {
         (
             "deliveryid=x",
             "invalid query: deliveryid: unknown field `deliveryid`, expected one of `after`, \
-             `before`, `from`, `until`, `provider_id`, `type`, `where`, `q`, `limit`, `order`\n",
+             `before`, `sequences`, `from`, `until`, `provider_id`, `type`, `where`, `q`, \
+             `whole_values`, `limit`, `order`\n",
         ),
         (
             "from=yesterday",

@@ -71,6 +71,7 @@ async fn responses_have_the_documented_members() {
                 "credential_headers",
                 "next",
                 "hints",
+                "searched_to",
             ]
             .map(str::to_owned),
         );

@@ -58,7 +58,11 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
             "log::NEWEST",
             format!("'render', 749999, 5, {day}, 1000, 100000"),
         ),
-        ("log::EVENT", format!("749999, 'render', 5, {day}")),
+        ("log::EVENTS", format!("749999, 'render', array[5], {day}")),
+        (
+            "list::LIST_CHOSEN",
+            format!("'render', 0, 9, {day}, null, null, null, array[5]"),
+        ),
         ("stored_body::BODY", format!("1000, 'render', 5, {day}")),
         ("log::FIRST_AFTER", format!("'render', 5, {day}")),
         (

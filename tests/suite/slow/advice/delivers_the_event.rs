@@ -422,7 +422,10 @@ async fn search_without_results_gets_the_same_hint_everywhere() {
 
     for (search, better) in [
         ("currency=jpy", "data.object.currency=jpy"),
-        ("Ada Lovelace", "\"Ada Lovelace\""),
+        (
+            "data.object.name=Ada Lovelace",
+            "data.object.name=\"Ada Lovelace\"",
+        ),
     ] {
         let q = search.replace(' ', "+");
         let answer = relay.get(ADMIN, &format!("/api/events?q={q}")).await.json();

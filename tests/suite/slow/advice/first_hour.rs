@@ -20,7 +20,7 @@ async fn store(relay: &Relay, bodies: &[&str]) {
 }
 
 #[tokio::test]
-async fn suggested_search_finds_a_surname_in_every_field() {
+async fn search_finds_a_surname_in_every_field() {
     let relay = whole_relay(SHOP).await;
     let bodies = [
         r#"{"customer_name": "Ada Lovelace"}"#,
@@ -29,10 +29,10 @@ async fn suggested_search_finds_a_surname_in_every_field() {
     ];
     store(&relay, &bodies).await;
 
-    let hint = relay.ctl(&["events", "list", "shop", "lovelace"]).await;
-    assert!(hint.stderr.contains("covers only those fields"), "{hint:?}");
-
-    let found = follow(&relay, &hint.stderr, "$or").await.stdout;
+    let found = relay
+        .ctl(&["events", "list", "shop", "lovelace"])
+        .await
+        .stdout;
     let is_listed = ["shop/1", "shop/2", "shop/3"].map(|event| found.contains(event));
     assert_eq!(is_listed, [true, true, false], "{found}");
 }
@@ -44,15 +44,13 @@ async fn only_administrators_are_told_of_the_scan() {
     let (_, member) = relay.user("mem", "member", &["shop"]).await;
 
     for (token, is_told) in [(ADMIN, true), (&member, false)] {
-        for search in ["Lovelace", "%22Ada+Lovelace%22"] {
-            let page = relay.get(token, &format!("/events?q={search}")).await;
-            assert_eq!(page.status, 200);
-            assert_eq!(page.text().contains("--containing"), is_told, "{search}");
-        }
+        let page = relay.get(token, "/events?q=Love").await;
+        assert_eq!(page.status, 200);
+        assert_eq!(page.text().contains("--containing"), is_told);
 
-        let list = ["events", "list", "shop", "Lovelace"];
+        let list = ["events", "list", "shop", "Love"];
         let hint = relay.hooksctl(token).run(&list).await.stderr;
-        assert_eq!(hint.contains("a text anywhere"), is_told, "{hint}");
+        assert_eq!(hint.contains("--containing"), is_told, "{hint}");
     }
 }
 

@@ -292,32 +292,24 @@ async fn path_into_a_string_with_json_gets_a_filter_that_matches() {
 }
 
 #[tokio::test]
-async fn search_without_results_names_searches_that_look_inside_strings() {
+async fn search_finds_words_of_json_inside_strings_and_explains_paths_into_it() {
     let relay = relay_with_bounces().await;
 
     for search in [&["ses", "ada@example.com"][..], &["ada@example.com"]] {
-        let nothing = relay.ctl(&[&["events", "list"], search].concat()).await;
-        let better = code(&nothing.stderr, "Message*=");
-        let found = relay.ctl(&["events", "list", "ses", better]).await.stdout;
+        let found = relay
+            .ctl(&[&["events", "list"], search].concat())
+            .await
+            .stdout;
         assert!(
             found.contains("ses/2") && !found.contains("ses/1"),
             "{found}"
         );
     }
 
-    for (search, better) in [
-        ("ada@example.com", "Message*=ada@example.com"),
-        (
-            "Message.bounce.bounceType%3DPermanent",
-            "Message*=Permanent",
-        ),
-    ] {
-        let page = relay
-            .get(ADMIN, &format!("/events?q={search}"))
-            .await
-            .text();
-        assert!(page.contains(better), "{better}: {page}");
-    }
+    let path = "/events?q=Message.bounce.bounceType%3DPermanent";
+    let page = relay.get(ADMIN, path).await.text();
+    assert!(page.contains("Message*=Permanent"), "{page}");
+
     let found = relay
         .get(ADMIN, "/events?q=body.Message*%3Dada@example.com")
         .await;

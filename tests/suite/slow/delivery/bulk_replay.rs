@@ -219,14 +219,14 @@ async fn events_that_are_reached_during_a_replay_are_not_sent_twice() {
     let mut relay = start(TestDb::create().await, BATCH + 1, &[]).await;
     store_event(&relay, "shop", &[], br#"{"key":1}"#).await;
     let path = "/api/events/replay";
-    let mut request = json!({"source": "shop", "subscriptions": "all", "q": "body.key=1"});
+    let mut request = json!({"source": "shop", "subscriptions": "all"});
     let first = relay.call(ADMIN, "POST", path, request.clone()).await;
     request["cursor"] = first.json()["cursor"].clone();
 
     relay.start(&[Program::PushWorker]).await;
     let delivered = "select count(*) from deliveries where state = 'delivered'";
-    // A fifth of the first batch, and the new event.
-    relay.db.wait_for(delivered, "101").await;
+    // The first batch, and the new event.
+    relay.db.wait_for(delivered, "501").await;
 
     let second = relay.call(ADMIN, "POST", path, request).await.json();
     assert_eq!(second["subscriptions"][0]["queued"], json!([501]));

@@ -221,7 +221,7 @@ proptest! {
             let search = search.with_whole_values(whole_values);
             let (fast, full, words) = with_event(content_type, &body, |event| {
                 let mut words = HashSet::new();
-                event.each_word(&mut |word| drop(words.insert(word.to_owned())));
+                event.each_word(&mut |word| words.extend([word.to_owned()]));
                 (search.matches_after(event, true), search.matches_after(event, false), words)
             });
 

@@ -72,7 +72,7 @@ impl Store {
             Issuer::new(plan.intermediate, intermediate_key)
         };
 
-        let leaf_key = KeyPair::generate().unwrap();
+        let leaf_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let leaf = plan.leaf.signed_by(&leaf_key, &issuer).unwrap();
         let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let key =

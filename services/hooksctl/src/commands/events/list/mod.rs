@@ -280,7 +280,7 @@ fn empty_message(args: &ListArgs, selection: &EventSelection) -> String {
         return with_commands(
             &format!("{no_events} match `{}`. Search for", printable(search)),
             &[
-                ("a word, address or id", &list("ada@example.com")),
+                ("a word or an id", &list("ada@example.com")),
                 ("a phrase", &list("'\"Ada Lovelace\"'")),
                 ("a field of the body", &list("body.customer.id=42")),
                 ("a header", &list("headers.x-region=eu")),
