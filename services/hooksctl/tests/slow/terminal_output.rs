@@ -560,8 +560,8 @@ error: demo/1 has no deliveries
             .launch(&["deliveries", "show", "demo"]),
         2,
         "
-error: `demo` is not a delivery: write its event, such as demo/2, or its id
-(dlv_…)",
+error: `demo` is not a delivery: write its event, such as demo/2, the id of a
+stored event, or its own id (dlv_…)",
     )
     .await;
 

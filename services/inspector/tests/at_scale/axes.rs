@@ -126,15 +126,16 @@ async fn cost_follows_the_answer_along_every_axis() {
                 sources: 100,
                 ..USUAL
             },
-            allow(5, 100 * 60),
+            allow(5, 100 * 120),
             1,
         ),
+        // A few pages for each subscription, but none for a pair of it and an event.
         (
             Shape {
                 subscriptions: 1_000,
                 ..USUAL
             },
-            allow(0, 3_000),
+            allow(0, 1_000 * 6),
             1,
         ),
         (

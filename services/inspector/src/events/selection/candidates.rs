@@ -153,7 +153,8 @@ impl<'a> Candidates<'a> {
             !reader.unread.is_empty() && reader.rows.len() <= reader.batch / 2
         };
         let mut readers: Vec<_> = self.sources.iter_mut().filter(is_due).collect();
-        let share = missing.div_ceil(readers.len().max(1));
+        // The row after a source's share shows that the source has no more among the missing ones.
+        let share = missing.min(missing.div_ceil(readers.len().max(1)) + 1);
 
         let mut requests = Vec::new();
         for reader in &mut readers {
