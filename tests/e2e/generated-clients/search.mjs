@@ -116,7 +116,10 @@ for (let number = 0; number < QUERIES; number += 1) {
   // Subscribe has no index, so each search reads all payloads.
   if (number % 8 === 0) {
     assert.deepEqual(
-      await sequences(subscribe, `/subscribe/billing/events?whole_values=true&q=${encodeURIComponent(query)}`),
+      await sequences(
+        subscribe,
+        `/subscribe/billing/events?whole_values=true&q=${encodeURIComponent(query)}`,
+      ),
       expected,
       query,
     );

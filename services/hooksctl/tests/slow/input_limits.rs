@@ -13,7 +13,7 @@ async fn endless_files_are_refused() {
         ("send demo --config /dev/zero", "8 MiB"),
         ("sources explain /dev/zero --verifier github", "64 MiB"),
         (
-            "replay demo/1 --to https://localhost:9 --ca-file /dev/zero",
+            "replay demo/1 --to https://localhost:9 --cacert /dev/zero",
             "8 MiB",
         ),
     ] {
