@@ -18,14 +18,15 @@ pub const SMALL_SOURCE: &str = "small";
 /// The most events that one statement stores.
 const BATCH: usize = 500;
 
-/// Five deliveries were given up. Each subscription but the first has a filter.
+/// Five deliveries were given up. Each of these subscriptions has a filter.
 const SUBSCRIPTIONS: &str = "
     insert into subscriptions (id, name, source, url, secret, filter, created_by)
     select 'sub_' || n, 'sub_' || n, 's0', 'https://receiver.example/', '',
-        case when n > 1 then jsonb_build_object('body', jsonb_build_object('id', 'x' || n)) end, ''
-    from generate_series(1, {count}) n;
+        jsonb_build_object('body', jsonb_build_object('id', 'x' || n)), ''
+    from generate_series(2, {count}) n;
     insert into subscription_cursors (subscription_id, source, cursor, state)
-    select id, source, last_sequence, 'active' from subscriptions join source_heads using (source);
+    select id, source, last_sequence, 'active' from subscriptions join source_heads using (source)
+    on conflict do nothing;
     insert into deliveries (id, subscription_id, source, sequence, received_at, state, failure,
         next_attempt_at, completed_at)
     select 'dlv_' || sequence, 'sub_2', source, sequence, received_at, 'failed', 'exhausted',
@@ -61,13 +62,6 @@ impl Log {
     pub async fn create(folder: &str, shape: Shape) -> Self {
         let relay = Testbed::from_build(folder).await;
         store(&relay, shape).await;
-        let sql = SUBSCRIPTIONS.replace("{count}", &shape.subscriptions.to_string());
-        relay
-            .client
-            .batch_execute(&sql)
-            .await
-            .expect("subscriptions");
-
         if !shape.is_indexed {
             let lock = "select pg_advisory_lock(7523094288207667817)";
             relay
@@ -76,6 +70,18 @@ impl Log {
                 .await
                 .expect("the indexer's lock");
         }
+
+        let (receiver, _) = receiver::counting(Duration::ZERO).await;
+        relay
+            .subscribe("billing", "s0", receiver, &["--after", "latest"])
+            .await;
+        let sql = SUBSCRIPTIONS.replace("{count}", &shape.subscriptions.to_string());
+        relay
+            .client
+            .batch_execute(&sql)
+            .await
+            .expect("subscriptions");
+
         let inspector = relay.start("hooks-inspector").await;
         let limit = Duration::from_mins(2) + Duration::from_millis(20) * shape.events as u32;
         let is_indexed = async || relay.database.query_one(IS_INDEXED, &[]).await.get(0);
@@ -88,7 +94,7 @@ impl Log {
         Self {
             inspector,
             subscribe: relay.start("hooks-subscribe").await,
-            receiver: receiver::counting(Duration::ZERO).await.0,
+            receiver,
             relay,
         }
     }

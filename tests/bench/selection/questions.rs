@@ -36,7 +36,7 @@ pub fn all() -> Vec<Question> {
         ("MCP by id", Agent("id=ord_1")),
         (
             "replay by id",
-            Command("replay s0 --search id=ord_1 --subscription sub_1 --dry-run"),
+            Command("replay s0 --search id=ord_1 --subscription billing --dry-run"),
         ),
         (
             "erase by id",

@@ -1,4 +1,4 @@
-//! Endless and explosive input is refused with its limit.
+//! Input that is refused says what would be accepted.
 
 use crate::support::relay::{assert_says, whole_relay};
 use hooks_testkit::process;
@@ -29,6 +29,17 @@ async fn endless_files_are_refused() {
     let list = ["events", "list", "--containing", "-"];
     let output = process::run("hooksctl", &list, &env, &[b'a'; 70_000]).await;
     assert_says(&output, 2, &["64 KiB"]);
+}
+
+#[tokio::test]
+async fn name_of_a_source_in_capitals_gets_the_valid_one_suggested() {
+    let relay = whole_relay("").await;
+
+    let output = relay
+        .hooksctl(ADMIN)
+        .run(&["sources", "add", "Shopify"])
+        .await;
+    assert_says(&output, 2, &["`shopify`"]);
 }
 
 #[tokio::test]

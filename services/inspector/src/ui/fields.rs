@@ -374,7 +374,7 @@ pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Mar
 
     html! { label {
         (label) span data-utc { " (UTC)" }
-        input data-time name=(name) value=(value) placeholder="9:00, yesterday, 2026-05-09"
+        input data-time name=(name) value=(value) placeholder="9:00, 2h or yesterday"
             maxlength="100" autocomplete="off";
     } }
 }

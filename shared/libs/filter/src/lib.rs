@@ -30,7 +30,8 @@ pub use index::DocumentIndex;
 pub use json::{Json, MAX_PATH_BYTES, Node};
 pub use required::{RequiredContent, RequiredField, Requirement};
 pub use search::{
-    EventSearch, Folding, SearchableEvent, fold_case, is_in_word, is_mark, unspaced_script,
+    EventSearch, Folding, SearchableEvent, decode_entities, fold_case, is_in_word, is_mark,
+    unspaced_script,
 };
 pub use setting::{check_setting, setting};
 pub use short::{FieldTest, Operator, ShortForm, SyntaxError, Term, TermValue, write_value};

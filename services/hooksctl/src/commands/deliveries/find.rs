@@ -101,6 +101,11 @@ async fn event_with_id(inspector: &Inspector, id: &str) -> Result<EventKey> {
     });
 
     event_name::only_one(id, newest.collect())?.ok_or_else(|| {
+        if id.starts_with("evt_") {
+            let message = format!("no stored event has the id `{}`", printable(id));
+            return CommandError::not_found(message).into();
+        }
+
         let message = format!(
             "`{}` is not a delivery: write its event, such as demo/2, the id of a stored event, or \
              its own id (dlv_…)",

@@ -9,6 +9,7 @@ use crate::output::confirm::{confirm, prompt};
 use crate::output::fields::time;
 use crate::output::{Hint, counted, hooksctl, note, printable};
 use anyhow::{Context as _, Result};
+use hooks_core::config::check_name;
 use hooks_input::duration;
 use hooks_inspector_api::push::BulkCancel;
 use hooks_inspector_api::sources::{
@@ -60,6 +61,8 @@ impl AddArgs {
         if let Some(verifier) = &self.verifier {
             return Ok(verifier);
         }
+
+        check_name(&self.name).map_err(|error| CommandError::usage(printable(&error.message)))?;
 
         // Accept hyphens, because the console suggests the name `lemon-squeezy` for a source with
         // the preset `lemon_squeezy`.

@@ -119,7 +119,7 @@ fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
             form method="get" action=(ListAddress::PATH) role="search" {
                 input type="search" name=(Param::Search.name())
                     value=(address.get(Param::Search).unwrap_or_default())
-                    maxlength="1000" aria-label="Search events"
+                    aria-label="Search events"
                     placeholder="Search for a word or an id, or a field: data.object.currency=eur";
                 (hidden_fields(&address.without(&[Param::Search])))
             }

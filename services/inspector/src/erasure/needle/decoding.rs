@@ -3,10 +3,9 @@
 
 use super::boundary::end_of_local_part;
 use bytes::Bytes;
-use hooks_filter::BodyFormat;
+use hooks_filter::{BodyFormat, decode_entities};
 use hooks_input::json::decode_escape;
 use hooks_verify::Header;
-use html5gum::{Token, Tokenizer};
 use percent_encoding::percent_decode_str;
 use std::borrow::Cow;
 
@@ -15,8 +14,6 @@ use std::borrow::Cow;
 const ROUNDS: usize = 3;
 /// The first bytes of gzip (RFC 1952).
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
-/// The length of the longest name of an HTML entity, in bytes.
-const MAX_ENTITY_NAME: usize = 31;
 
 /// Removes one kind of escapes. Returns `None` if the text has none.
 type Decoder = fn(&str) -> Option<String>;
@@ -105,49 +102,6 @@ fn decode_form(text: &str) -> Option<String> {
         }
     }
     decode_percent(&spaced)
-}
-
-/// Decodes HTML entities such as `&#64;` and `&euml;`. Returns `None` if the text has none.
-fn decode_entities(text: &str) -> Option<String> {
-    let mut decoded = String::new();
-    let mut copied = 0;
-    for (at, _) in text.match_indices('&') {
-        if let Some((characters, length)) = entity(&text[at..]) {
-            decoded.push_str(&text[copied..at]);
-            decoded.push_str(&characters);
-            copied = at + length;
-        }
-    }
-
-    if copied == 0 {
-        return None;
-    }
-    Some(decoded + &text[copied..])
-}
-
-/// Decodes the entity at the start of a text. Returns its characters and its length in bytes.
-fn entity(text: &str) -> Option<(String, usize)> {
-    let name_length = text["&".len()..]
-        .bytes()
-        .take(MAX_ENTITY_NAME)
-        .take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'#')
-        .count();
-    let entity = text.get(..name_length + "&;".len())?;
-    if !entity.ends_with(';') {
-        return None;
-    }
-
-    let mut characters = String::new();
-    for token in Tokenizer::new(entity).flatten() {
-        if let Token::String(part) = token {
-            characters.push_str(&String::from_utf8_lossy(&part.value));
-        }
-    }
-
-    if characters == entity {
-        return None;
-    }
-    Some((characters, entity.len()))
 }
 
 /// Decodes the escapes of JSON. Invalid ones stay as they are. Returns `None` if the text has none.

@@ -1,9 +1,11 @@
 //! The values of an event that a search may look at.
 
+use super::entities::decode_markup;
 use super::folding::Folding;
 use super::words::Words;
 use crate::document::Document;
 use crate::json::Json;
+use std::cell::Cell;
 
 /// An event as a search sees it.
 #[derive(derive_more::Debug, Clone, Copy)]
@@ -70,21 +72,38 @@ impl SearchableEvent<'_> {
 
         if self.document.body().is_some() {
             self.each_body_value(&mut |value| match inner_json(value) {
-                Some(json) => visit(value) && json.root().each_scalar(self.is_credential, visit),
+                Some(json) => self.each_inner_text(value, &json, visit),
                 None => visit(value),
             });
         } else if !self.has_credential_in_body
             && let Some(body) = self.document.body_text()
             && let Ok(text) = std::str::from_utf8(&body)
         {
-            visit(text);
+            visit(decode_markup(&body).as_deref().unwrap_or(text));
         }
+    }
+
+    /// Visits the scalars of the JSON in a string, and then the string itself, unless that would
+    /// show a credential. Returns false if `visit` has.
+    fn each_inner_text(
+        &self,
+        text: &str,
+        json: &Json,
+        visit: &mut dyn FnMut(&str) -> bool,
+    ) -> bool {
+        let has_credential = Cell::new(false);
+        let is_credential = |name: &str| {
+            let is_credential = (self.is_credential)(name);
+            has_credential.update(|has| has || is_credential);
+            is_credential
+        };
+        json.root().each_scalar(&is_credential, visit) && (has_credential.get() || visit(text))
     }
 }
 
-/// The JSON that a string holds, if its escapes hide any words.
+/// The JSON that a string holds.
 fn inner_json(value: &str) -> Option<Json> {
-    if !value.starts_with(['{', '[']) || !value.contains('\\') {
+    if !value.starts_with(['{', '[']) {
         return None;
     }
     Json::parse(value.to_owned().into()).ok()

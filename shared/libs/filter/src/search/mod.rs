@@ -1,11 +1,13 @@
 //! A search for stored events: a filter, bare values, or both.
 
+mod entities;
 mod event;
 mod folding;
 mod phrase;
 mod precheck;
 mod words;
 
+pub use entities::decode_entities;
 pub use event::SearchableEvent;
 pub use folding::Folding;
 pub use words::{is_in_word, is_mark, unspaced_script};
@@ -206,7 +208,8 @@ impl EventSearch {
             return false;
         };
 
-        let body = Precheck::new(&text);
+        let decoded = entities::decode_markup(&text);
+        let body = Precheck::new(decoded.as_ref().map_or(&text[..], String::as_bytes));
         let of_values = missing.iter().flat_map(|at| self.phrases[*at].words());
         let lacks = |word: &str| !body.may_have(word);
         of_values.take(MAX_ALTERNATIVES).any(lacks)

@@ -1,6 +1,7 @@
 //! Translates the short form into a filter in JSON.
 
 use super::{FieldTest, Operator, ShortForm, Term, TermValue};
+use crate::compile::MAX_BYTES;
 use crate::error::FilterErrors;
 use serde_json::value::RawValue;
 use std::fmt;
@@ -10,7 +11,8 @@ impl ShortForm {
     /// object, so that if the event has a list there, a single element must meet them all.
     ///
     /// # Errors
-    /// When there is no term, a term has no operator, or the terms require two different types.
+    /// When there is no term, a term has no operator, the terms require two different types, or
+    /// the result is too long for a filter.
     pub fn to_json(&self) -> Result<String, FilterErrors> {
         if self.0.is_empty() {
             return Err(FilterErrors::single(
@@ -51,7 +53,16 @@ impl ShortForm {
         if !collisions.is_empty() {
             filter.insert(&["$and"], &format!("[{}]", collisions.join(",")));
         }
-        Ok(filter.to_string())
+
+        let json = filter.to_string();
+        if json.len() > MAX_BYTES {
+            let problem = format!(
+                "is too long: written as JSON, it has {} bytes, but the limit is {MAX_BYTES}",
+                json.len()
+            );
+            return Err(FilterErrors::single("where", problem));
+        }
+        Ok(json)
     }
 }
 

@@ -137,9 +137,19 @@ fn bare_value_matches_whole_words_in_any_case_and_normal_form() {
 fn words_are_found_in_xml_and_forms_but_not_in_credentials() {
     let form = "application/x-www-form-urlencoded";
     assert!(finds("müller", "text/xml", "<name>Jürgen Müller</name>"));
+    assert!(finds(
+        "müller",
+        "text/xml",
+        "<n>J&#252;rgen M&uuml;ller</n>"
+    ));
+    assert!(finds("\"smith & wesson\"", "", "<n>Smith &amp; Wesson</n>"));
     assert!(finds("müller", form, "name=J%C3%BCrgen+M%C3%BCller"));
 
-    for body in [r#"{"pin": "is 1234"}"#, r#"{"a": {"pin": ["is 1234"]}}"#] {
+    for body in [
+        r#"{"pin": "is 1234"}"#,
+        r#"{"a": {"pin": ["is 1234"]}}"#,
+        r#"{"a": "{\"pin\": 1234}"}"#,
+    ] {
         assert!(!finds("1234", "application/json", body), "{body}");
     }
 }
@@ -155,9 +165,10 @@ fn folding_ignores_the_case_of_every_character() {
 }
 
 /// Pieces that fold, decompose, link or separate words.
-const PIECES: [&str; 30] = [
-    "a", "S", "ss", "ß", "ü", "u\u{308}", "\u{308}", "İ", "i", "ﬁ", "K", "k", "\u{ad}", "½", "1",
-    "田", "한", "😀", " ", "\u{a0}", "\n", "-", ".", "@", "_", "/", "\\", "\"", "’", "u00fc",
+const PIECES: [&str; 32] = [
+    "&#252;", "&amp;", "a", "S", "ss", "ß", "ü", "u\u{308}", "\u{308}", "İ", "i", "ﬁ", "K", "k",
+    "\u{ad}", "½", "1", "田", "한", "😀", " ", "\u{a0}", "\n", "-", ".", "@", "_", "/", "\\", "\"",
+    "’", "u00fc",
 ];
 
 /// Writes a JSON string, with `\u` escapes for the characters whose bit is set in `escaped`.
