@@ -44,7 +44,7 @@ async fn list_costs_the_same_anywhere_in_a_long_day() {
         // The values follow the first appearance of their names in ranges.sql.
         let explain = format!(
             "explain (format json, analyze, buffers) execute ranges(
-                 null, {day}, {day} + interval '1 day', false, {until}, null, null, null,
+                 false, null, {day}, {day} + interval '1 day', null, {until}, null, null,
                  array['alpha'], ({day})::date)"
         );
 

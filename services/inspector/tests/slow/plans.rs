@@ -49,6 +49,13 @@ fn calls() -> Vec<(&'static str, String)> {
             format!("array['alpha'], array[0], array[3], true, {today}, {tomorrow}"),
         ),
         (
+            "events::RANGES",
+            format!(
+                "false, now(), {today}, {tomorrow}, null, now(), 'beta', 1, array['alpha'], \
+                 ({today})::date"
+            ),
+        ),
+        (
             "events::SHOW",
             format!("1000, 'alpha', 1, {today}, {tomorrow}"),
         ),

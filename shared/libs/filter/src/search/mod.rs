@@ -17,7 +17,7 @@ use crate::filter::Filter;
 use crate::required::{RequiredContent, RequiredField};
 use crate::short::{ShortForm, Term};
 use phrase::Phrase;
-use precheck::Precheck;
+use precheck::{Needle, Precheck};
 
 /// The most alternatives of one condition that the precheck looks for. Each costs a pass over the
 /// body, so with more of them, parsing is faster.
@@ -40,7 +40,7 @@ pub struct EventSearch {
     conditions: Vec<Term>,
     filter: Option<Filter>,
     /// For the precheck: a body that matches the filter has one word of each list.
-    filter_words: Vec<Vec<String>>,
+    filter_words: Vec<Vec<Needle>>,
     mistake: Option<String>,
     whole_values: bool,
 }
@@ -210,16 +210,16 @@ impl EventSearch {
 
         let decoded = entities::decode_markup(&text);
         let body = Precheck::new(decoded.as_ref().map_or(&text[..], String::as_bytes));
-        let of_values = missing.iter().flat_map(|at| self.phrases[*at].words());
-        let lacks = |word: &str| !body.may_have(word);
+        let of_values = missing.iter().flat_map(|at| &self.phrases[*at].needles);
+        let lacks = |word: &Needle| !body.may_have(word);
         of_values.take(MAX_ALTERNATIVES).any(lacks)
-            || (self.filter_words.iter()).any(|words| words.iter().all(|word| lacks(word)))
+            || (self.filter_words.iter()).any(|words| words.iter().all(lacks))
     }
 }
 
 /// A folded word that a body with this field has, in the field's value or else in its name. None
 /// for a field outside the body.
-fn required_word(field: &RequiredField) -> Option<String> {
+fn required_word(field: &RequiredField) -> Option<Needle> {
     let names = field.path.strip_prefix(&["body".to_owned()])?;
     let value = match &field.content {
         RequiredContent::Part(text) | RequiredContent::Text(text) => Some(text),
@@ -232,7 +232,14 @@ fn required_word(field: &RequiredField) -> Option<String> {
         let longest = words.max_by_key(|word| word.len())?;
         (!longest.is_empty()).then(|| longest.to_ascii_uppercase())
     };
-    value.into_iter().chain(names.last()).find_map(longest_word)
+    let word = value
+        .into_iter()
+        .chain(names.last())
+        .find_map(longest_word)?;
+    Some(match field.content {
+        RequiredContent::Part(_) => Needle::part(word),
+        _ => Needle::word(word),
+    })
 }
 
 /// Normalises text for comparing it without regard to case. It uses upper case, because that

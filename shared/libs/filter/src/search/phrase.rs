@@ -1,6 +1,7 @@
 //! Finds a bare value as whole words in a longer text.
 
 use super::folding::Folding;
+use super::precheck::Needle;
 use super::words::Words;
 use std::ops::Range;
 
@@ -9,13 +10,22 @@ use std::ops::Range;
 pub(super) struct Phrase {
     text: String,
     words: Vec<Range<usize>>,
+    /// The same words, for the precheck.
+    pub needles: Vec<Needle>,
 }
 
 impl Phrase {
     pub fn new(value: &str) -> Self {
         let text = Folding::Strict.fold(value).trim().to_owned();
-        let words = Words::of(&text).collect();
-        Self { text, words }
+        let words: Vec<_> = Words::of(&text).collect();
+        let needles = words
+            .iter()
+            .map(|word| Needle::word(text[word.clone()].to_owned()));
+        Self {
+            needles: needles.collect(),
+            text,
+            words,
+        }
     }
 
     pub fn words(&self) -> impl Iterator<Item = &str> {

@@ -13,6 +13,35 @@ const ESCAPE_LEVELS: usize = 2;
 /// How many bytes are tested at once for being ASCII.
 const CHUNK_BYTES: usize = 64;
 
+/// A folded text that a body must have.
+#[derive(Debug, Clone)]
+pub(super) struct Needle {
+    text: String,
+    /// Whether no letter or digit may follow, so that `CUS_1` isn't found in `CUS_10`.
+    ends_word: bool,
+}
+
+impl Needle {
+    /// A text that may stand inside a word.
+    pub fn part(text: String) -> Self {
+        Self {
+            text,
+            ends_word: false,
+        }
+    }
+
+    /// A text that ends a word.
+    pub fn word(text: String) -> Self {
+        // The search skips overlapping matches, so `AA` would miss the end of `AAA`.
+        let bytes = text.as_bytes();
+        let can_overlap = (1..bytes.len()).any(|start| bytes.starts_with(&bytes[start..]));
+        Self {
+            ends_word: text.is_ascii() && !can_overlap,
+            text,
+        }
+    }
+}
+
 /// The text of a body, prepared for [`Self::may_have`].
 pub(super) struct Precheck {
     upper_case: Vec<u8>,
@@ -34,11 +63,21 @@ impl Precheck {
         }
     }
 
-    /// False only if no name or value of the body contains this folded word.
-    pub fn may_have(&self, word: &str) -> bool {
-        [&self.upper_case, self.folded_places.as_bytes()]
-            .iter()
-            .any(|text| memmem::find(text, word.as_bytes()).is_some())
+    /// False only if no name or value of the body contains this folded text.
+    pub fn may_have(&self, needle: &Needle) -> bool {
+        let text = needle.text.as_bytes();
+        let finder = memmem::Finder::new(text);
+        let is_end = |at: usize| {
+            let rest = &self.upper_case[at + text.len()..];
+            !rest.first().is_some_and(u8::is_ascii_alphanumeric)
+        };
+        if finder
+            .find_iter(&self.upper_case)
+            .any(|at| !needle.ends_word || is_end(at))
+        {
+            return true;
+        }
+        finder.find(self.folded_places.as_bytes()).is_some()
     }
 }
 
