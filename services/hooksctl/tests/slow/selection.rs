@@ -78,9 +78,9 @@ async fn with_mcp(client: &mut Agent, search: &str) -> Vec<i64> {
         let page = client.call("list_events", arguments).await;
         for event in page["events"].as_array().expect("events") {
             found.push(
-                event["event"].as_str().unwrap()["demo/".len()..]
+                event["event"].as_str().expect("an event")["demo/".len()..]
                     .parse()
-                    .unwrap(),
+                    .expect("an event"),
             );
         }
         before = page["next_before"].clone();
@@ -113,7 +113,7 @@ async fn replay_plan(hooksctl: &Hooksctl, options: &[&str]) -> Vec<i64> {
         .split_terminator(',');
     let numbers = ranges.flat_map(|range| {
         let (first, last) = range.split_once("..").unwrap_or((range, range));
-        first.parse().unwrap()..=last.parse().unwrap()
+        first.parse().expect("an event")..=last.parse().expect("an event")
     });
     numbers.collect()
 }

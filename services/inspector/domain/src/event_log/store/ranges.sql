@@ -3,8 +3,8 @@
 -- source, or in the reverse order if $oldest_first is true.
 --
 -- A binary search turns a time into a sequence, which works because a source's arrival times never
--- decrease. The function `sequence_before` does the same, but plans each of its steps anew, which
--- costs ten times as much for every source.
+-- decrease. The function `sequence_before` does the same, but plans each of its steps anew for
+-- every source.
 select event_day.source,
     greatest(day_bounds.after, older.than_from, case when $oldest_first::bool then boundary.sequence end)
         as after,
