@@ -3,7 +3,6 @@
 pub mod definition;
 pub mod export;
 mod failure;
-mod indexed;
 mod ingest;
 mod inspector;
 mod once;
@@ -19,7 +18,6 @@ mod subscribe;
 pub use failure::{
     Rejection, asks_for_password, cause, create_token, no_response, not_running, unreachable,
 };
-pub use indexed::IndexedSearch;
 pub use inspector::{EventsWouldExpire, Inspector, SecretsWouldBeErased};
 pub use pages::Pages;
 pub use stored_events::StoredEvents;

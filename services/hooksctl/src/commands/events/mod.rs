@@ -3,6 +3,7 @@
 mod erase;
 mod export;
 mod hints;
+pub mod indexed;
 mod list;
 mod plan;
 mod receipt;

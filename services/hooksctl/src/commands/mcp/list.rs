@@ -2,7 +2,8 @@
 
 use super::summary::McpEventSummary;
 use crate::args::Global;
-use crate::client::{Endpoint, IndexedSearch};
+use crate::client::Endpoint;
+use crate::commands::events::indexed::IndexedSearch;
 use anyhow::Result;
 use hooks_core::Timestamp;
 use hooks_inspector_api::events::SearchQuery;

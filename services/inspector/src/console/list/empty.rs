@@ -8,6 +8,7 @@ use crate::console::deliveries::retried::refresh_link;
 use crate::console::parts::guide::test_command;
 use crate::event_log::hint_samples::encoding_advice;
 use crate::event_log::store::events::ListPosition;
+use crate::events::search::hints::for_filter;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::wording::{prose, sentence_case, time_ago};
@@ -147,7 +148,7 @@ pub(super) async fn hints(
         return Ok(Vec::new());
     }
 
-    let mut hints = view.filter.hints(db, &view.visible).await?;
+    let mut hints = for_filter(&view.filter, db, &view.visible).await?;
     // Don't suggest the words as a phrase, because `phrase.rs` has already tried that search.
     hints.retain(|hint| hint.search.is_none() || hint.search != search.as_phrase());
     Ok(hints)

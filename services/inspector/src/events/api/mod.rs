@@ -8,6 +8,7 @@ use super::{EventFilter, list as list_events};
 use crate::event_log::store::erased::{self, ErasedEvent};
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::event_log::titles::{Title, Titles};
+use crate::events::search::hints;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext, Response, paging, period_start};
 use crate::{event_log, push, sources};
@@ -150,7 +151,7 @@ pub(crate) async fn list(
 
     let mut hints = Vec::new();
     if page.rows.is_empty() && filter.below.is_none() {
-        hints = filter.hints(&db, &visible).await?;
+        hints = hints::for_filter(&filter, &db, &visible).await?;
     }
 
     let titles = if with_summaries {

@@ -16,11 +16,10 @@ pub use sequences::Sequences;
 
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events::{self, EventRow, ListPosition, SubscriptionChoice};
-use crate::events::search::{Search, hints};
+use crate::events::search::Search;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::sources::visible_sources;
-use hooks_core::api::SearchHint;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_filter::EventParts;
@@ -80,7 +79,7 @@ impl EventFilter {
 
     /// Whether the search may be applied to this source. Otherwise `body.clientState^=a` would
     /// reveal a credential, one character at a time.
-    fn may_search(&self, source: &str) -> bool {
+    pub fn may_search(&self, source: &str) -> bool {
         self.reads_credentials
             || !self.search.tests_body()
             || !self.schemes.locations(source).has_credential_in_body()
@@ -132,39 +131,6 @@ impl EventFilter {
             sources.retain(|source| *source == subscription.source);
         }
         Ok(sources)
-    }
-
-    /// Says why the search may have found nothing. Without a search, there are no hints.
-    pub async fn hints(
-        &self,
-        db: &Connection,
-        visible: &VisibleSources,
-    ) -> Result<Vec<SearchHint>, Error> {
-        let search = self.search.query().clone();
-        if search.is_empty() {
-            return Ok(Vec::new());
-        }
-
-        let sources = self.sources(db, visible).await?.into_iter();
-        let (searched, left_out): (Vec<_>, Vec<_>) =
-            sources.partition(|source| self.may_search(source));
-
-        let mut hints = Vec::new();
-        if !left_out.is_empty() {
-            let message = format!(
-                "The events of {} were not searched. They have their credential in the body, so \
-                 conditions on it require an administrator or the scope `credentials`.",
-                left_out.join(", ")
-            );
-            hints.push(SearchHint {
-                message,
-                search: None,
-            });
-        }
-        if left_out.is_empty() || !searched.is_empty() {
-            hints.extend(hints::read(db, &searched, self.schemes.clone(), search).await?);
-        }
-        Ok(hints)
     }
 
     fn matches_deliveries(&self, deliveries: &DeliverySummary) -> bool {

@@ -4,7 +4,8 @@
 use super::Export;
 use crate::args::Global;
 use crate::args::search::EventSelection;
-use crate::client::{IndexedSearch, number_queries};
+use crate::client::number_queries;
+use crate::commands::events::indexed::IndexedSearch;
 use crate::error::CommandError;
 use crate::output::fields::time;
 use crate::output::hooksctl;

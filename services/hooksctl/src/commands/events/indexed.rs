@@ -1,7 +1,7 @@
 //! Searches with the inspector's index, for commands that read their events from subscribe.
 
-use super::{Endpoint, Inspector, Pages};
 use crate::args::Global;
+use crate::client::{Endpoint, Inspector, Pages};
 use anyhow::Result;
 use hooks_inspector_api::events::{EventSummary, SearchQuery};
 
