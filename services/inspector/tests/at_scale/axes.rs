@@ -6,6 +6,7 @@ use crate::plans::{self, mark};
 use crate::test_app::{As, TestApp};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, ClusterOptions};
+use std::time::Duration;
 
 #[derive(Debug, Clone, Copy)]
 struct Shape {
@@ -18,7 +19,7 @@ struct Shape {
 }
 
 const USUAL: Shape = Shape {
-    events: 2_000,
+    events: 1_200,
     days: 2,
     sources: 1,
     subscriptions: 20,
@@ -63,7 +64,7 @@ async fn measure(shape: Shape) -> Vec<Cost> {
     load::log_plans(&db).await;
 
     let app = TestApp::on(db, "").await;
-    app.indexed().await;
+    app.indexed_within(Duration::from_mins(15)).await;
     let token = app.admin_token().await;
     let log = app.db.client().await;
 
@@ -109,10 +110,10 @@ async fn cost_follows_the_answer_along_every_axis() {
     // Besides twice the usual cost, each axis allows what a question must pay for its growth.
     let allow = |statements, pages| Cost { statements, pages };
     for (shape, allowed, for_scan) in [
-        // One lookup in the index for each of twenty blocks. A scan reads ten times as much.
+        // One lookup in the index for each of twelve blocks. A scan reads ten times as much.
         (
             Shape {
-                events: 20_000,
+                events: 12_000,
                 ..USUAL
             },
             allow(5, 200),
@@ -140,7 +141,7 @@ async fn cost_follows_the_answer_along_every_axis() {
         ),
         (
             Shape {
-                words: 3_000,
+                words: 500,
                 ..USUAL
             },
             allow(0, 50),

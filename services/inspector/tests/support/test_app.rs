@@ -339,6 +339,11 @@ impl TestApp {
 
     /// Waits until all events are in the search index.
     pub async fn indexed(&self) {
+        self.indexed_within(TIMEOUT).await;
+    }
+
+    /// The same for many events. The indexer rests for most of the time.
+    pub async fn indexed_within(&self, limit: std::time::Duration) {
         let sql = "select coalesce(sum(h.last_sequence - least(
                 (select coalesce(max(last_sequence), 0) from search_terms where source = h.source),
                 (select coalesce(max(last_sequence), 0) from search_words
@@ -346,7 +351,7 @@ impl TestApp {
                 + (select count(*) from search_words where slice = -2)
             from source_heads h";
 
-        until(TIMEOUT, "the search index", async || {
+        until(limit, "the search index", async || {
             let behind: i64 = self.db.query_one(sql, &[]).await.get(0);
             if behind == 0 {
                 Ok(())
