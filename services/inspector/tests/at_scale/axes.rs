@@ -145,7 +145,7 @@ async fn cost_follows_the_answer_along_every_axis() {
                 ..USUAL
             },
             allow(0, 50),
-            1,
+            10,
         ),
     ] {
         let costs = measure(shape).await;

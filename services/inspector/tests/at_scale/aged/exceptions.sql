@@ -15,7 +15,7 @@ create view fixture.timed (pattern) as values
 create view fixture.loops (pattern, calls) as select e.* from fixture.size, lateral (values
     -- A search that finds nothing reads up to 30 days, and the small database may have only four.
     ('inspector/(events::RANGES|index::INDEXED)', 1500),
-    ('inspector/index::READ', 3000),
+    ('inspector/index::READ(_WORDS)?', 4000),
     -- Maintenance checks whether each partition is empty, and whether push still needs each
     -- thousand expired events.
     ('push-worker/statements::SOURCES_OF_DAY', days),
@@ -31,7 +31,7 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     ('inspector/(index::BEHIND|samples::(FIRST|TAKE)|sources::FIRST_DAYS)', 7 * sources),
     ('push-worker/statements::(EXPIRED_DAYS|DAY_IS_NEEDED)', 4 * sources),
     -- Lists and searches of all sources make a look-up for each one with events on that day.
-    ('inspector/(events::(LIST|RANGES)|index::(INDEXED|READ)|sources::YOUNG)', sources),
+    ('inspector/(events::(LIST|RANGES)|index::(INDEXED|READ|READ_WORDS)|sources::YOUNG)', sources),
     -- These read all subscriptions, cursors or heads in one pass. A look-up for each would exceed
     -- the limit.
     ('push-worker/store::(WITH_WORK|FILTERED|FAILING|LAG)', subscriptions / 8),

@@ -14,6 +14,9 @@ static DEFINITION: LazyLock<Regex> = LazyLock::new(|| {
         r#"(include_str!\()?"((?s:[^"\\]|\\.)*)""#,
     ))
 });
+/// `NAME = concat!(…)`, or another macro that takes strings.
+static ASSEMBLED: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"([A-Z][A-Z_0-9]+) =\s+(?:concat|read|take_pieces|piece_bytes)!\("));
 /// Comments, white space and Rust's escapes.
 static LAYOUT: LazyLock<Regex> = LazyLock::new(|| pattern(r"--.*|/\*.*?\*/|[\s\\;]+"));
 /// PostgreSQL replaces constants with parameters, and a `DaySql` names a partition.
@@ -81,6 +84,12 @@ fn collect(package: &str, folder: &Path, all: &mut Vec<Statement>) {
         };
         let module = module.file_stem().expect("a name").to_string_lossy();
 
+        for definition in ASSEMBLED.captures_iter(&code) {
+            all.push(Statement {
+                name: format!("{package}/{module}::{}", &definition[1]),
+                text: String::new(),
+            });
+        }
         for definition in DEFINITION.captures_iter(&code) {
             let text = match definition.get(2) {
                 Some(_) => read_to_string(folder.join(&definition[3])).expect("an included file"),
@@ -123,13 +132,17 @@ pub fn name(statements: &[Statement], query: &str) -> String {
         .iter()
         .filter(|known| fits(&known.text, &parts))
         .min_by_key(|known| known.text.len());
-    match shortest {
-        Some(known) => known.name.clone(),
-        None => query
-            .replace('\0', "?")
-            .split_whitespace()
-            .take(8)
-            .collect::<Vec<_>>()
-            .join(" "),
-    }
+    let name = shortest.map(|known| known.name.clone());
+    name.or_else(|| name_in_comment(statements, &query))
+        .unwrap_or_else(|| {
+            let query = query.replace('\0', "?");
+            Vec::from_iter(query.split_whitespace().take(8)).join(" ")
+        })
+}
+
+/// The name of a statement that a macro has assembled. Its leading comment has its module and name.
+fn name_in_comment(statements: &[Statement], query: &str) -> Option<String> {
+    let (name, _) = query.strip_prefix("/* ")?.split_once(" */")?;
+    let is_defined = |known: &&Statement| known.name.ends_with(&format!("/{name}"));
+    Some(statements.iter().find(is_defined)?.name.clone())
 }

@@ -11,12 +11,10 @@ hooks_postgres::statements! {
         "select event_day.day
          from unnest($sources::text[], $after_sequences::bigint[], $last_sequences::bigint[])
              as requested (source, after, last)
-         cross join lateral (
-             select day from hooks_relay.event_days
-             where source = requested.source and day >= $from and day <= $to
-                 and first_sequence <= requested.last
-                 and (last_sequence is null or last_sequence > requested.after)
-             offset 0) event_day
+         join hooks_relay.event_days event_day using (source)
+         where event_day.source = any($sources) and day >= $from and day <= $to
+             and first_sequence <= requested.last
+             and (last_sequence is null or last_sequence > requested.after)
          group by event_day.day
          order by case when $oldest_first::bool then event_day.day end, event_day.day desc
          limit $limit";
