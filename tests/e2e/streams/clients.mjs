@@ -34,17 +34,17 @@ function serve(request, response) {
       response.writeHead(500).end(String(error)),
     );
   }
-  const module = request.url.match(/^\/(eventsource(?:-parser)?)$/)?.[1];
+  const [, module, file] = request.url.match(/^\/(eventsource(?:-parser)?)\/(\w+\.js)$/) ?? [];
   if (module) {
     response.setHeader("Content-Type", "text/javascript");
     return response.end(
-      readFileSync(new URL(`../node_modules/${module}/dist/index.js`, import.meta.url)),
+      readFileSync(new URL(`../node_modules/${module}/dist/${file}`, import.meta.url)),
     );
   }
   response.setHeader("Content-Type", "text/html");
   response.end(`<!doctype html><link rel="icon" href="data:,">
     <script type="importmap">
-      {"imports": {"eventsource": "/eventsource", "eventsource-parser": "/eventsource-parser"}}
+      {"imports": {"eventsource": "/eventsource/index.js", "eventsource-parser": "/eventsource-parser/index.js"}}
     </script>
     <script>const shown = []; const show = (event) => shown.push(event.sequence);</script>
     <script type="module">${onPage.replace("https://hooks.example.com", urls.subscribe)}</script>`);
