@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { createRequire } from "node:module";
+import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 import * as relay from "../kit/relay.mjs";
 import { until } from "../kit/until.mjs";
@@ -37,9 +39,9 @@ function serve(request, response) {
   const [, module, file] = request.url.match(/^\/(eventsource(?:-parser)?)\/(\w+\.js)$/) ?? [];
   if (module) {
     response.setHeader("Content-Type", "text/javascript");
-    return response.end(
-      readFileSync(new URL(`../node_modules/${module}/dist/${file}`, import.meta.url)),
-    );
+    // Another package may have installed another version of the parser.
+    const index = createRequire(import.meta.resolve("eventsource")).resolve(module);
+    return response.end(readFileSync(new URL(file, pathToFileURL(index))));
   }
   response.setHeader("Content-Type", "text/html");
   response.end(`<!doctype html><link rel="icon" href="data:,">

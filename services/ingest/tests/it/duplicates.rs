@@ -574,7 +574,7 @@ async fn event_in_two_api_versions_is_stored_once_for_each() {
     // The second round is a retry, whose body differs.
     for pending_webhooks in [2, 1] {
         for id in ["evt_1", "evt_2", "evt_3", "evt_4"] {
-            for (secret, version) in secrets.into_iter().zip(["2024-06-20", "2026-11-18.endive"]) {
+            for (secret, version) in secrets.into_iter().zip(["2024-06-20", "2026-12-16.endive"]) {
                 let event = serde_json::json!({
                     "id": id, "api_version": version, "pending_webhooks": pending_webhooks
                 });

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use time::OffsetDateTime;
 
 pub const KEY: &str = "rk_test_key-of-the-tests";
-const ENDPOINT_VERSION: &str = "2026-11-18.endive";
+const ENDPOINT_VERSION: &str = "2026-12-16.endive";
 
 /// An account whose webhook goes to the source `pay`.
 pub struct Stripe {

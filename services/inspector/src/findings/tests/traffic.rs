@@ -127,7 +127,7 @@ impl Sent {
         json!({
             "id": id("evt", rng),
             "object": "event",
-            "api_version": "2026-11-18.endive",
+            "api_version": "2026-12-16.endive",
             "created": self.time(),
             "data": {"object": object},
             "livemode": true,
