@@ -15,7 +15,7 @@ create view fixture.timed (pattern) as values
 create view fixture.loops (pattern, calls) as select e.* from fixture.size, lateral (values
     -- A search that finds nothing reads up to 30 days, and the small database may have only four.
     ('inspector/(events::RANGES|index::INDEXED)', 1500),
-    ('inspector/index::READ(_WORDS)?', 4000),
+    ('inspector/index::READ(_WORDS)?', 3000),
     -- Maintenance checks whether each partition is empty, and whether push still needs each
     -- thousand expired events.
     ('push-worker/statements::SOURCES_OF_DAY', days),
