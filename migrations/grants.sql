@@ -183,6 +183,9 @@ grant select, insert, update on hooks_relay.lost_responses to PREFIX_push_worker
 grant select on hooks_relay.lost_responses to PREFIX_inspector;
 grant insert on hooks_relay.unreadable_events to PREFIX_push_worker;
 grant select, delete on hooks_relay.unreadable_events to PREFIX_inspector;
+grant select
+    on hooks_relay.subscription_books, hooks_relay.dismissed_events, hooks_relay.retention_marks
+    to PREFIX_inspector;
 grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
 grant execute

@@ -331,7 +331,7 @@ before update of url, deleted_at on hooks_relay.subscriptions
 for each row when (old.encrypted_settings is not null)
 execute function hooks_relay.guard_encrypted_settings();
 
--- Failed and deleted deliveries -------------------------------------------------------------------
+-- Failed deliveries -------------------------------------------------------------------------------
 
 -- Adds an unsent failure to a delivery's `unsent_history`, and keeps the newest 20.
 create or replace function hooks_relay.with_unsent_failure(
@@ -439,21 +439,6 @@ create or replace trigger after_failure
 after update of state on hooks_relay.deliveries
 for each row when (new.state = 'failed' and old.state <> 'failed')
 execute function hooks_relay.after_failure();
-
--- Deletes the attempts of a deleted delivery. A foreign key would cost a query and a row lock per
--- attempt (ADR 12). Workers lock the delivery when they record an attempt. A delete waits for that
--- lock, and this trigger then sees the new attempt.
-create or replace function hooks_relay.delete_attempts() returns trigger language plpgsql as $$
-begin
-    delete from hooks_relay.attempts where delivery_id = old.id;
-    return null;
-end
-$$;
-
-create or replace trigger delete_attempts
-after delete on hooks_relay.deliveries
-for each row
-execute function hooks_relay.delete_attempts();
 
 -- The subscriptions that can have deliveries of a source's events: the source's own subscriptions,
 -- and any others to which one of its events was replayed.

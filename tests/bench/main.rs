@@ -5,6 +5,7 @@
 
 mod backfill;
 mod backlog;
+mod books;
 mod chart;
 mod console;
 mod cpu;
@@ -72,6 +73,7 @@ async fn compare(options: &Options) {
         Scenario::Ordering => ordering::run(options).await,
         Scenario::Push => push::run(options).await,
         Scenario::PushFilter => push_filter::run(options).await,
+        Scenario::Report => books::run(options).await,
         Scenario::Search => search::run(options).await,
         Scenario::SearchIndex => search_index::run(options).await,
         Scenario::Selection => selection::run(options).await,

@@ -19,6 +19,7 @@ pub enum Scenario {
     Ordering,
     Push,
     PushFilter,
+    Report,
     Search,
     SearchIndex,
     Selection,
@@ -38,6 +39,7 @@ impl Scenario {
             self,
             Self::Forward
                 | Self::PushFilter
+                | Self::Report
                 | Self::Search
                 | Self::SearchIndex
                 | Self::Soak

@@ -18,6 +18,8 @@ pub enum Exit {
     Rejected = 4,
     /// The server or the database cannot be reached.
     Unreachable = 5,
+    /// `report --check` has found events that have not arrived, or may not have.
+    Unsettled = 6,
     /// A signal ended the command. Shells report 128 + SIGINT.
     Interrupted = 130,
 }

@@ -63,6 +63,7 @@ enum Command {
     Subscriptions(commands::subscriptions::Command),
     #[command(subcommand)]
     Deliveries(commands::deliveries::Command),
+    Report(commands::report::Args),
     #[command(subcommand)]
     Users(commands::users::Command),
     #[command(subcommand)]
@@ -200,6 +201,7 @@ async fn run(mut cli: Cli) -> anyhow::Result<()> {
         Command::Filters(command) => commands::filters::run(global, command).await,
         Command::Subscriptions(command) => commands::subscriptions::run(global, command).await,
         Command::Deliveries(command) => commands::deliveries::run(global, command).await,
+        Command::Report(args) => commands::report::run(global, args).await,
         Command::Users(command) => commands::users::run(global, command).await,
         Command::Audit(command) => commands::audit::run(global, command).await,
         Command::Login(args) => commands::login::login(global, args).await,

@@ -27,6 +27,7 @@ mod findings;
 mod overview;
 mod problems;
 mod push;
+mod report;
 mod sources;
 mod state;
 mod ui;
@@ -54,6 +55,7 @@ pub fn statements() -> Vec<Sql> {
     ];
     let shared = [
         http::idempotency::STATEMENTS,
+        hooks_inspector_domain::books::store::STATEMENTS,
         hooks_inspector_domain::store::audit::STATEMENTS,
         hooks_inspector_domain::store::captured::STATEMENTS,
         hooks_inspector_domain::store::recovery::STATEMENTS,

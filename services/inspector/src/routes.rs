@@ -80,6 +80,12 @@ fn events_api() -> Vec<Route> {
         route!(GET "/api/events/{source}/{sequence}/body" Reader api::body)
             .about("getEventBody", "Download the body of an event")
             .media("application/octet-stream"),
+        route!(GET "/api/report" Reader crate::report::api::show)
+            .about(
+                "getReport",
+                "Count what has become of events for each subscription, or list them with `events`",
+            )
+            .media("text/csv"),
         route!(POST "/api/events/replay" Operator bulk_replay::api)
             .about("replayEvents", "Replay a batch of events to subscriptions"),
         route!(POST "/api/events/replay-results" Operator bulk_replay::results_api).about(
@@ -273,6 +279,7 @@ fn push_pages() -> Vec<Route> {
         route!(POST "/subscriptions/{id}/test" Operator subscriptions::list::test),
         route!(GET "/subscriptions/{id}/tests/{test}" Operator subscriptions::list::show_test),
         route!(GET "/subscriptions/{id}/findings" Reader subscriptions::findings::show),
+        route!(GET "/subscriptions/{id}/balance" Reader subscriptions::balance::show),
         route!(POST "/subscriptions/{id}/test-delivery" Admin subscriptions::created::test_delivery::start)
             .sent_repeatedly(),
         route!(GET "/subscriptions/{id}/test-delivery" Admin subscriptions::created::test_delivery::show),

@@ -168,6 +168,21 @@ impl AppState {
         self.pool.get().await
     }
 
+    /// Takes a connection to the standby if it may be used and has caught up, and otherwise to the
+    /// primary.
+    pub async fn read_connection(
+        &self,
+        may_use_standby: bool,
+    ) -> Result<PooledConnection, StoreError> {
+        if may_use_standby
+            && let Some(standby) = &self.standby
+            && let Some(connection) = standby.connection().await
+        {
+            return Ok(connection);
+        }
+        self.connection().await
+    }
+
     /// The settings of a source. None if the source is unknown, deleted or invalid.
     pub fn source(&self, name: &str) -> Option<&Source> {
         self.sources.get(name).map(AsRef::as_ref)

@@ -170,6 +170,10 @@ impl Ledger {
         self.arrivals.lock().first.len()
     }
 
+    pub fn has(&self, event: SoakEvent) -> bool {
+        self.arrivals.lock().seen.contains(&event)
+    }
+
     pub fn take_latencies(&self) -> Vec<f64> {
         std::mem::take(&mut self.arrivals.lock().latencies)
     }

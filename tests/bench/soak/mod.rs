@@ -1,6 +1,7 @@
 //! `soak`: runs the whole relay under a steady load, through failures and retention. Unlike the
 //! other scenarios it judges itself. README.md has the schedule and the rules.
 
+mod books;
 mod event;
 mod ledger;
 mod listeners;
@@ -232,6 +233,8 @@ impl Soak {
         run.say("waiting for the last deliveries");
         // After a timeout, the ledgers report what is missing.
         wait_for(async || self.ledgers.iter().all(|ledger| ledger.behind(run) == 0)).await;
+
+        books::judge(run, &self.relay, &self.subscriptions).await;
 
         run.say("waiting for retention");
         let deleted = retention::judge(run, &self.relay).await;

@@ -157,6 +157,24 @@ impl Subscription {
         self.kind.name()
     }
 
+    /// Whether a report may give an event this outcome, once the receiver has all its events.
+    pub fn can_have(&self, event: SoakEvent, outcome: &str) -> bool {
+        use SubscriptionKind::{Debounce, OrderedWithFilter, Scripted};
+
+        let expected = match self.kind {
+            Scripted if event.amount() < 750 => "filtered_out",
+            Scripted if event.0.is_multiple_of(7) => "skipped",
+            OrderedWithFilter if !event.is_refund() => "filtered_out",
+            // A worker that was killed may have sent the event without recording that.
+            Debounce if outcome == "replaced" => "replaced",
+            _ if !self.ledger.has(event) => return false,
+            // A result that is lost with its worker or its database leaves no trace of the failure.
+            _ if outcome == "recovered" => "recovered",
+            _ => "delivered",
+        };
+        outcome == expected
+    }
+
     /// Fails the run unless the secret of the last rotation has signed a request.
     pub fn judge_rotation(&self, run: &Run) {
         if self.newest_secret.load(Ordering::SeqCst) != run.rotations_done.load(Ordering::SeqCst) {

@@ -80,6 +80,12 @@ export async function everyClientCallsEveryTool() {
     ],
     ["explain_rejection", { source: "orders" }, (result) => result.status, 401],
     ["list_problems", { source: "orders" }, (result) => result.has_more, false],
+    [
+      "get_report",
+      { subscription: "orders-app", by: "type" },
+      (result) => result.subscriptions[0].outcomes,
+      { delivered: 3 },
+    ],
     ["replay_event", { event: "orders/1" }, (result) => result.untrusted.response, "thanks"],
   ];
   const calls = cases.map(([name, args]) => [name, args]);

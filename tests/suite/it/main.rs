@@ -12,6 +12,7 @@ mod erasure;
 mod limits;
 mod monitoring;
 mod problems;
+mod report;
 mod search;
 mod security;
 mod sso;

@@ -12,6 +12,7 @@ mod delivery;
 mod erasure;
 mod limits;
 mod problems;
+mod report;
 mod search;
 mod security;
 mod sources;

@@ -18,6 +18,7 @@ pub mod pages;
 pub mod problem_steps;
 pub mod receiver_outage;
 pub mod remedies;
+pub mod report;
 pub mod restore;
 pub mod reusable_credentials;
 pub mod run_maintenance;

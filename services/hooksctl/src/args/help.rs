@@ -15,6 +15,7 @@ Start        dev            Run the relay on this machine
 Look         events         Find, show, export and erase events
              replay         Send stored events again
              deliveries     See what was delivered, retry what was not
+             report         Count what has become of every event
              filters        Check filters for events
              mcp            Let coding agents read and replay events
 Set up       sources        Add and check sources, explain rejected requests
@@ -47,8 +48,8 @@ colours.
 
 Exit codes
   0  success        3  not found    5    server or database unreachable
-  1  failure        4  rejected     130  interrupted
-  2  usage error";
+  1  failure        4  rejected     6    `report --check` has found something
+  2  usage error                    130  interrupted";
 
 #[cfg(test)]
 mod tests {

@@ -174,8 +174,11 @@ impl Endpoint {
     }
 
     pub(super) async fn parse<T: DeserializeOwned>(&self, response: Response) -> Result<T> {
-        let body = self.bytes(response).await?;
-        serde_json::from_slice(&body).map_err(|error| {
+        self.parse_body(&self.bytes(response).await?)
+    }
+
+    pub(super) fn parse_body<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T> {
+        serde_json::from_slice(body).map_err(|error| {
             if error.is_data() {
                 self.unexpected_response(&printable(&error.to_string()))
             } else {

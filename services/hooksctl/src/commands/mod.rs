@@ -19,6 +19,7 @@ pub mod profiles;
 pub mod publish;
 pub mod receive;
 pub mod replay;
+pub mod report;
 pub mod send;
 pub mod sources;
 pub mod status;

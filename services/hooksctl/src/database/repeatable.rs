@@ -27,6 +27,7 @@ pub const DEFINITIONS: &[RepeatableFile] = files![
     "accounts",
     "push",
     "retention",
+    "books",
     "claim",
     "ordering",
     "lag",

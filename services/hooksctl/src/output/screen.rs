@@ -115,7 +115,8 @@ impl Screen {
         }
     }
 
-    fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+    /// Hides the status line while `print` writes to the terminal.
+    pub fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         match &self.prompt {
             Some(prompt) => prompt.suspend(print),
             None => self.bar.suspend(print),

@@ -202,6 +202,22 @@ impl Table {
         }
     }
 
+    /// Whether these rows fit into the width of standard output.
+    pub fn fits(&mut self, rows: &[Vec<String>]) -> bool {
+        rows.iter().for_each(|row| self.columns.grow(row));
+        measure_text_width(&self.columns.title_row()) <= stdout_width()
+    }
+
+    /// Prints all rows of a table that would be wrong without its last columns. A line that is too
+    /// wide for the terminal wraps.
+    pub fn print_whole(mut self, rows: &[Vec<String>]) -> Result<()> {
+        rows.iter().for_each(|row| self.columns.grow(row));
+
+        line(&Paint::stdout().paint(Colour::Faint, &self.columns.title_row()))?;
+        let mut lines = rows.iter().map(|row| self.columns.align_cells(row));
+        lines.try_for_each(|text| line(&displayable(&text)))
+    }
+
     /// Prints more rows. If they are too wide for the terminal, the widest columns are cut.
     pub fn print(&mut self, rows: &[Vec<String>]) -> Result<()> {
         let mut rows = rows.to_vec();

@@ -15,9 +15,11 @@ pub mod problems;
 pub mod push;
 pub mod quantity;
 mod query;
+pub mod report;
 mod roles;
 pub mod shell;
 pub mod sources;
+pub mod spreadsheet;
 
 pub use error_response::{ErrorCode, ErrorDetail, ErrorResponse};
 pub use roles::{Role, TokenKind};

@@ -2,7 +2,7 @@
 // outage makes several things fail at once, so the note shows only the failure that began last.
 import { create, part } from "./dom.js";
 
-/** @typedef {"page" | "event" | "list" | "counts" | "forward-results" | "findings" | "completions" | "copy"} Topic */
+/** @typedef {"page" | "event" | "list" | "counts" | "forward-results" | "findings" | "balance" | "completions" | "copy"} Topic */
 
 /** @type {Topic[]} These requests repeat by themselves, so their failures last until one succeeds. */
 const REPEATED = ["page", "counts"];

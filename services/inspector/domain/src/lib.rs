@@ -4,6 +4,7 @@
 //! The inspector offers these actions. They are in a separate crate so that hooksctl can perform
 //! some of them itself, and the push-worker's tests can run them without compiling the inspector.
 
+pub mod books;
 pub mod event_log;
 pub mod push;
 pub mod store;

@@ -11,6 +11,7 @@ use hooks_core::Timestamp;
 use hooks_core::api::Page;
 use hooks_core::timing::timestamp::check_period;
 use hooks_inspector_api::audit::{AuditEvent, AuditExportQuery, AuditQuery, ExportFormat};
+use hooks_inspector_api::spreadsheet::{self, Quotes};
 use hooks_subscribe_api::json_line::escape_line_breaks;
 use serde_json::Value;
 use uuid::Uuid;
@@ -136,7 +137,7 @@ pub(crate) async fn export(
     let chunks = stream::try_unfold(export, AuditExport::next_chunk);
 
     let media = match format {
-        ExportFormat::Csv => "text/csv; charset=utf-8",
+        ExportFormat::Csv => spreadsheet::MEDIA_TYPE,
         ExportFormat::Jsonl => "application/jsonl",
     };
     let name = format!("attachment; filename=\"audit.{format}\"");
@@ -192,13 +193,13 @@ impl AuditExport {
             return Ok(None);
         };
 
-        let mut text = std::mem::take(&mut self.header_line).to_owned();
+        let mut text = std::mem::take(&mut self.header_line).as_bytes().to_vec();
         for event in batch.rows.into_iter().map(AuditEvent::from) {
             let line = match self.format {
                 ExportFormat::Csv => csv_line(&event),
-                ExportFormat::Jsonl => json_line(&event),
+                ExportFormat::Jsonl => json_line(&event).into_bytes(),
             };
-            text.push_str(&line);
+            text.extend(line);
         }
 
         if let Some(filter) = batch.next_filter {
@@ -222,7 +223,7 @@ fn json_line(event: &AuditEvent) -> String {
 const CSV_HEADER: &str = "id,at,actor,actor_user_id,actor_token_id,actor_session_id,address,\
     request_id,action,outcome,target_type,target_id,affected,metadata\r\n";
 
-fn csv_line(event: &AuditEvent) -> String {
+fn csv_line(event: &AuditEvent) -> Vec<u8> {
     let id = |id: &Option<Uuid>| id.map(|id| id.to_string()).unwrap_or_default();
     let metadata = event
         .metadata
@@ -247,36 +248,13 @@ fn csv_line(event: &AuditEvent) -> String {
         metadata,
     ];
 
-    fields.map(|field| csv_field(&field)).join(",") + "\r\n"
-}
-
-/// Quotes a field as RFC 4180 requires. Text that a spreadsheet would run as a formula gets a
-/// leading apostrophe, which prevents that.
-fn csv_field(text: &str) -> String {
-    let may_be_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
-    let field = if may_be_formula {
-        format!("'{text}")
-    } else {
-        text.to_owned()
-    };
-
-    if field.contains([',', '"', '\r', '\n']) {
-        format!("\"{}\"", field.replace('"', "\"\""))
-    } else {
-        field
-    }
+    let cells = fields.map(|field| spreadsheet::without_formulas(&field).into_owned());
+    spreadsheet::lines([cells.into()], Quotes::Necessary)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn csv_fields_are_quoted_and_formulas_are_disarmed() {
-        assert_eq!(csv_field("a,\"b\""), "\"a,\"\"b\"\"\"");
-        assert_eq!(csv_field("=cmd()"), "'=cmd()");
-        assert_eq!(csv_field("plain"), "plain");
-    }
 
     #[test]
     fn target_is_split_into_type_and_id() {

@@ -166,13 +166,7 @@ impl RequestContext {
     /// Takes a connection for reading events. It leads to the standby if the request may use the
     /// standby and the standby has caught up, and otherwise to the primary.
     pub async fn read_connection(&self) -> Result<PooledConnection, Error> {
-        if self.may_use_standby
-            && let Some(standby) = &self.state.standby
-            && let Some(connection) = standby.connection().await
-        {
-            return Ok(connection);
-        }
-        self.connection().await
+        Ok(self.state.read_connection(self.may_use_standby).await?)
     }
 
     /// Parses the JSON body. An empty body counts as `{}`. Every body type rejects unknown members.

@@ -24,9 +24,9 @@ mod serve;
 pub use context::{IncomingRequest, RequestContext};
 pub use cookie::{Cookies, set_cookie};
 pub use handler::{
-    Created, Json, NoContent, OkOrAccepted, OptionalJson, PartialJson, Query, WithHeader,
+    Created, Json, NoContent, OkOrAccepted, OptionalJson, Output, PartialJson, Query, WithHeader,
 };
 pub use host::{is_allowed_host, is_https, same_host, shares_cookies};
 pub use pairs::{Pairs, encode, period_start};
-pub use response::{Body, Response};
+pub use response::{Body, Response, steps};
 pub(crate) use serve::configure;

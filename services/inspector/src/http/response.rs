@@ -1,11 +1,37 @@
 //! A response that can cross threads, unlike actix's own.
 
+use super::error::Error;
 use bytes::Bytes;
-use futures_util::{Stream, TryStreamExt as _};
+use futures_util::{Stream, TryStreamExt as _, stream};
 use serde::Serialize;
 use std::pin::Pin;
+use tokio::runtime::Handle;
 
 type Chunks = Pin<Box<dyn Stream<Item = Result<Bytes, std::io::Error>> + Send>>;
+
+/// The parts of a long response. `step` returns the next part, and the state for the one after it
+/// unless it was the last. A step runs only when the client is ready for its part, and on `runtime`,
+/// which owns the connections to the database.
+pub fn steps<State, Part, Work>(
+    runtime: Handle,
+    state: State,
+    step: impl Fn(State) -> Work,
+) -> impl Stream<Item = Result<Part, std::io::Error>>
+where
+    State: Send + 'static,
+    Part: Send + 'static,
+    Work: Future<Output = Result<(Part, Option<State>), Error>> + Send + 'static,
+{
+    stream::try_unfold(Some(state), move |state| {
+        let task = state.map(|state| runtime.spawn(step(state)));
+        async move {
+            let Some(task) = task else { return Ok(None) };
+            task.await?
+                .map(Some)
+                .map_err(|error| std::io::Error::other(error.to_string()))
+        }
+    })
+}
 
 #[derive(derive_more::Debug)]
 pub enum Body {

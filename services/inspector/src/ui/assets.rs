@@ -33,6 +33,7 @@ const STYLE: &str = concat!(
     include_str!("../../assets/style/findings.css"),
     include_str!("../../assets/style/task.css"),
     include_str!("../../assets/style/subscription.css"),
+    include_str!("../../assets/style/balance.css"),
     include_str!("../../assets/style/detail.css"),
     include_str!("../../assets/style/confirm.css"),
     include_str!("../../assets/style/outcome.css"),
@@ -52,6 +53,7 @@ macro_rules! scripts {
 /// The JavaScript modules. Every page lists them all, so the browser loads them in parallel instead
 /// of import by import, and an error in one module stops only the modules that import it.
 const SCRIPTS: &[(&str, &str)] = scripts![
+    "balance.js",
     "confirm.js",
     "controls.js",
     "copy.js",

@@ -4,6 +4,8 @@ use actix_web::http::Method;
 use hooks_inspector::http::access::Access;
 use hooks_inspector::http::route::Route;
 use hooks_inspector::routes::table;
+use time::format_description::well_known::Rfc3339;
+use time::{Duration, OffsetDateTime};
 
 /// Objects of the large database to use in paths.
 #[derive(Debug)]
@@ -151,6 +153,12 @@ fn queries_for(route: &Route, path: &str) -> Option<Vec<&'static str>> {
         "/events/completions" => queries(&["", "source=theta&prefix=data"]),
         // An export may contain all events. This is a part of them.
         "/events/export" => queries(&["from={middle}&until={middle}"]),
+        // A report reads all events of its period. These are about an hour of a busy source.
+        "/report" => queries(&[
+            "source=alpha&from={middle}&until={hour_later}&by=hour,type",
+            "from={middle}&until={hour_later}&type=star",
+            "subscription=sub_busy&from={middle}&until={hour_later}&events=true&fields=data.id",
+        ]),
         "/deliveries" => queries(LISTS_OF_DELIVERIES),
         "/audit" => queries(AUDITS),
         // An export may contain the whole audit log. These are parts of it.
@@ -251,6 +259,11 @@ fn paths_to_objects(route: &Route, path: &str, places: &Places) -> Option<Vec<St
             .map(|id| route.path.replace("{id}", id))
             .to_vec(),
         ),
+        "/subscriptions/{id}/balance" => Some(vec![with_query(
+            "/subscriptions/sub_busy/balance",
+            "from={middle}&until={hour_later}&outcome=given_up",
+            places,
+        )]),
         "/subscriptions/{id}/tests/{test}" => Some(vec![
             route
                 .path
@@ -320,8 +333,11 @@ fn with_query(path: &str, query: &str, places: &Places) -> String {
         return path.to_owned();
     }
 
+    let middle = OffsetDateTime::parse(&places.middle, &Rfc3339).expect("a time");
+    let hour_later = (middle + Duration::HOUR).format(&Rfc3339).expect("a time");
     let query = query
         .replace("{middle}", &places.middle)
+        .replace("{hour_later}", &hour_later)
         .replace("{user}", &places.user)
         .replace(' ', "%20");
     format!("{path}?{query}")

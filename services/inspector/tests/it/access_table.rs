@@ -48,6 +48,7 @@ const PERSON: &[&str] = &[
 /// Anyone who may see a source. The handler limits what they see.
 const READER: &[&str] = &[
     "GET /api/events",
+    "GET /api/report",
     "GET /api/events/completions",
     "GET /api/events/live",
     "GET /api/events/{source}/{sequence}",
@@ -85,6 +86,7 @@ const READER: &[&str] = &[
     "GET /api/subscriptions/{id}/status",
     "GET /api/subscriptions/{id}/findings",
     "GET /subscriptions/{id}/findings",
+    "GET /subscriptions/{id}/balance",
 ];
 
 /// Operators, within their sources.

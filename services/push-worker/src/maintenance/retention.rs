@@ -10,6 +10,7 @@ use super::expiry::{Expiry, Period, SourceDay};
 use super::partition::{self, DropOutcome, Partition, StepOutcome};
 use super::progress::MaintenanceRun;
 use super::{backlog, history, kept, statements};
+use hooks_core::timing::day::Day;
 use hooks_postgres::{Connection, FromRow, query};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -160,9 +161,26 @@ async fn remove_partition(
 /// the others.
 async fn purge_days(run: &mut MaintenanceRun<'_>, days: Vec<&SourceDay>) -> Result<(), Error> {
     for day in days {
+        mark_deleted(run, &day.source, Day(day.day).end()).await?;
         let result = history::purge_day(run, day).await;
         run.tolerate(&day.source, result)?;
     }
+    Ok(())
+}
+
+/// Records how far a source's events are deleted, so that a report can say that its period is
+/// incomplete. A failure must not stop the deletion, because the disk may be full.
+async fn mark_deleted(
+    run: &mut MaintenanceRun<'_>,
+    source: &str,
+    received_before: OffsetDateTime,
+) -> Result<(), Error> {
+    let query = query!(statements::MARK_DELETED {
+        source,
+        received_before
+    });
+    let result = run.connection.run(query).await;
+    run.tolerate(source, result)?;
     Ok(())
 }
 
@@ -203,6 +221,7 @@ async fn delete_unneeded(run: &mut MaintenanceRun<'_>, period: &Period) -> Resul
         };
 
         if !batch.deletable_sequences.is_empty() {
+            mark_deleted(run, &period.source, batch.received_before).await?;
             run.report.events += delete_batch(run, period, &batch).await?;
             history::purge_rows_of_deleted_events(
                 run,

@@ -208,6 +208,7 @@ async fn purge_tables(
     purge(run, query!(statements::PURGE_TESTS)).await?;
     purge(run, query!(statements::PURGE_INCIDENTS)).await?;
     purge(run, query!(statements::PURGE_UNREADABLE)).await?;
+    purge(run, query!(statements::PURGE_DISMISSED)).await?;
 
     if let Some(cutoff) = exact_cutoff(audit_retention, now) {
         run.report.audit = purge(run, query!(statements::PURGE_AUDIT { cutoff })).await?;

@@ -64,6 +64,12 @@ hooks_postgres::statements! {
          ) as number";
     pub FIND_EXPIRED = include_str!("store/find_expired.sql");
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");
+    /// Records that a source's events from before this time may have been deleted.
+    pub MARK_DELETED =
+        "insert into hooks_relay.retention_marks as mark (source, deleted_before)
+         values ($source, $received_before)
+         on conflict (source) do update set deleted_before = excluded.deleted_before
+         where mark.deleted_before < excluded.deleted_before";
     pub COUNT_DELETABLE = include_str!("store/count_deletable.sql");
     pub STILL_KEPT = include_str!("store/still_kept.sql");
     pub MEASURE_KEPT = include_str!("store/measure_kept.sql");
@@ -100,6 +106,11 @@ hooks_postgres::statements! {
     pub PURGE_UNREADABLE =
         "delete from hooks_relay.unreadable_events
          where subscription_id in (select id from hooks_relay.subscriptions where deleted_at is not null)";
+    /// Deletes the records of dismissed events once their source has no such old events left.
+    pub PURGE_DISMISSED =
+        "delete from hooks_relay.dismissed_events dismissed
+         where sequence < (
+             select min(first_sequence) from hooks_relay.event_days where source = dismissed.source)";
     /// Removes subscriptions that operators deleted before `$cutoff`, once they have no deliveries
     /// left. Also removes the records of backlogs that were cancelled before that time.
     pub PURGE_SUBSCRIPTIONS =

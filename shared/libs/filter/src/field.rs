@@ -1,6 +1,7 @@
 //! Reads one field of an event.
 
 use crate::document::{Document, Value};
+use crate::json::Node;
 use crate::scalar::Scalar;
 use crate::short::{FieldTest, ShortForm, Term};
 use std::borrow::Cow;
@@ -64,6 +65,22 @@ impl Field {
         &self,
         document: &'a Document,
     ) -> impl Iterator<Item = Cow<'a, str>> + use<'a> {
+        self.nodes(document)
+            .filter(|node| matches!(node.scalar(), Some(Scalar::String(_) | Scalar::Number(_))))
+            .filter_map(Node::text)
+    }
+
+    /// The same as [`Self::values`], and also `true` and `false`.
+    pub fn values_with_booleans<'a>(
+        &self,
+        document: &'a Document,
+    ) -> impl Iterator<Item = Cow<'a, str>> + use<'a> {
+        self.nodes(document)
+            .filter(|node| !matches!(node.scalar(), None | Some(Scalar::Null)))
+            .filter_map(Node::text)
+    }
+
+    fn nodes<'a>(&self, document: &'a Document) -> impl Iterator<Item = Node<'a>> + use<'a> {
         let mut values = vec![document.root()];
         for name in &self.0 {
             values = values
@@ -77,12 +94,8 @@ impl Field {
             .into_iter()
             .flat_map(Value::with_elements)
             .filter_map(|value| match value {
-                Value::Json(node)
-                    if matches!(node.scalar(), Some(Scalar::String(_) | Scalar::Number(_))) =>
-                {
-                    node.text()
-                }
-                _ => None,
+                Value::Json(node) => Some(node),
+                Value::Event(_) => None,
             })
     }
 }

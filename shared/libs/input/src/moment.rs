@@ -6,9 +6,10 @@ use crate::{FieldError, duration, period};
 use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 use jiff::fmt::strtime::BrokenDownTime;
+use jiff::fmt::temporal::{DateTimeParser, DateTimePrinter};
 use jiff::tz::TimeZone;
 use std::time::Duration;
-use time::OffsetDateTime;
+use time::{OffsetDateTime, UtcOffset};
 
 const EXPECTED: &str = "write how long ago (2h), a date (2026-05-09, yesterday), a time (9:00), \
     both ('2026-05-09 14:00 UTC') or a Unix time";
@@ -38,6 +39,33 @@ impl Zone {
     pub fn named(name: &str) -> Result<Self, FieldError> {
         let zone = TimeZone::get(name).map_err(|_| "must be a zone such as Europe/Berlin")?;
         Ok(Self(zone))
+    }
+
+    /// Parses the result of [`Self::name`].
+    ///
+    /// # Errors
+    /// If the text names no zone.
+    pub fn parse(text: &str) -> Result<Self, FieldError> {
+        let zone = DateTimeParser::new().parse_time_zone(text);
+        let expected = "must be a zone such as Europe/Berlin, or an offset such as +02:00";
+        Ok(Self(zone.map_err(|_| expected)?))
+    }
+
+    /// The zone's name, or its rule in the syntax of `TZ`. A zone that has neither, because it was
+    /// read from a copied file, is written as its present offset.
+    pub fn name(&self) -> String {
+        let name = DateTimePrinter::new().time_zone_to_string(&self.0);
+        name.unwrap_or_else(|_| self.0.to_offset(Timestamp::now()).to_string())
+    }
+
+    /// The same instant, with the offset that this zone has then.
+    pub fn local(&self, at: OffsetDateTime) -> OffsetDateTime {
+        let local = || {
+            let instant = Timestamp::from_second(at.unix_timestamp()).ok()?;
+            let offset = UtcOffset::from_whole_seconds(self.0.to_offset(instant).seconds());
+            at.checked_to_offset(offset.ok()?)
+        };
+        local().unwrap_or(at)
     }
 }
 

@@ -10,6 +10,7 @@ mod bulk;
 mod erasure;
 mod events;
 mod problems;
+mod report;
 mod sources;
 mod subscriptions;
 

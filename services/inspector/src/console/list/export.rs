@@ -5,7 +5,7 @@ use crate::accounts;
 use crate::event_log::store::events::{EventRow, show_on_day};
 use crate::events::{EventFilter, list};
 use crate::http::error::Error;
-use crate::http::{RequestContext, Response};
+use crate::http::{RequestContext, Response, steps};
 use crate::ui::list_address::ListAddress;
 use bytes::Bytes;
 use futures_util::future::{ready, try_join_all};
@@ -54,17 +54,7 @@ pub(crate) async fn download(context: RequestContext) -> Result<Response, Error>
         endings: LineEndings::default(),
     };
 
-    // Statements run on the runtime that owns the connections.
-    let parts = stream::try_unfold(Some(export), move |export| {
-        let step = export.map(|export| runtime.spawn(export.step()));
-        async move {
-            let Some(step) = step else { return Ok(None) };
-            step.await?
-                .map(Some)
-                .map_err(|error| std::io::Error::other(error.to_string()))
-        }
-    });
-    let chunks = parts
+    let chunks = steps(runtime, export, ExportState::step)
         .map_ok(|part| stream::iter(part.map(Ok::<_, std::io::Error>)))
         .try_flatten();
 

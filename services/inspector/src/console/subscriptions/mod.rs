@@ -1,6 +1,7 @@
 //! The pages of subscriptions.
 
 pub mod alerts;
+pub mod balance;
 pub mod confirmations;
 pub mod created;
 mod destination;

@@ -1,7 +1,7 @@
 //! The page of one subscription.
 
-use super::facts;
 use super::status::StatusPanel;
+use super::{balance, facts};
 use crate::console::parts::chart::AttemptChart;
 use crate::console::parts::failures::{CardLocation, CauseCard, MAX_EXPANDED_GROUPS};
 use crate::console::parts::newest::NewestEvents;
@@ -108,6 +108,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
             h2 { "Activity" }
             div.buttons { (period::links(&format!("/subscriptions/{id}"), "#activity", period)) }
         }
+        (balance::placeholder(&subscription, period))
         section.charts.card id="plots" data-fresh=(REFRESH_SECONDS) aria-label="Activity" {
             (attempts.attempts(&failure_list.path()))
             (attempts.response_times(&list.path()))

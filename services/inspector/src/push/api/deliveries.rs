@@ -451,7 +451,7 @@ async fn open_requests(context: &RequestContext, filter: &BulkFilter) -> Result<
 }
 
 /// The sources to which an operator's bulk retry is limited. `None` for an administrator.
-fn operator_sources(context: &RequestContext) -> Option<Vec<String>> {
+pub(crate) fn operator_sources(context: &RequestContext) -> Option<Vec<String>> {
     if context.caller.is_admin() {
         return None;
     }

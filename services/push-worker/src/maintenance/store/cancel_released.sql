@@ -15,6 +15,14 @@ dismissed_events as (
     delete from hooks_relay.unreadable_events
     where subscription_id = $subscription_id and source = $source
         and sequence between $first_sequence and $last_sequence
+),
+
+-- The skipped events have no delivery, which must not look as if a filter had excluded them.
+marked_unrecorded as (
+    update hooks_relay.subscription_books
+    set unrecorded_through = $last_sequence
+    where subscription_id = $subscription_id and unrecorded_through < $last_sequence
+        and $source = (select source from hooks_relay.subscriptions where id = $subscription_id)
 )
 
 update hooks_relay.subscription_cursors

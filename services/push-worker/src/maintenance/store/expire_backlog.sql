@@ -50,6 +50,17 @@ moved_cursor as (
     returning cursor_row.subscription_id, old_row.old_cursor, cursor_row.cursor
 ),
 
+-- The skipped events have no delivery, which must not look as if a filter had excluded them.
+marked_unrecorded as (
+    update hooks_relay.subscription_books
+    set unrecorded_through = $last_sequence
+    where subscription_id = any(array(
+            select subscription_id from moved_cursor
+            union
+            select subscription_id from expired_unreadable))
+        and unrecorded_through < $last_sequence
+),
+
 -- Counts the events without a delivery that each of these cursors has skipped.
 skipped_events as (
     select moved_cursor.subscription_id, (

@@ -9,7 +9,10 @@ use crate::support::rig::{self, Rig, SOURCE};
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::db::reschedule::{self, Outage};
 use hooks_core::event::delivery::DeliveryState;
-use hooks_postgres::Connection;
+use hooks_inspector_api::report::EventOutcome;
+use hooks_inspector_domain::books;
+use hooks_inspector_domain::event_log::store::events::EventRow;
+use hooks_postgres::{Connection, FromRow as _};
 use hooks_push_api::{DueReason, KeyRule, OrderingKey, Outcome};
 use hooks_push_worker::claim::plan::Revisit;
 use hooks_push_worker::store::{
@@ -49,6 +52,8 @@ const STATES: &str = "select sequence, events.received_at, id, state, claim_toke
         sequence <= (select cursor from subscription_cursors) as is_reached
     from events left join deliveries using (sequence)
     order by sequence";
+
+const EVENTS: &str = "select *, 0::bigint as body_bytes from events order by sequence";
 
 /// A database and its connections, which serve one story after another.
 pub struct Driver {
@@ -125,7 +130,23 @@ impl Driver {
                 Step::Recover(recovery) => play.recover(*recovery).await?,
             }
         }
-        play.drain().await
+
+        play.reference.check_report(&self.report().await)?;
+        play.drain().await?;
+        play.reference.check_report(&self.report().await)
+    }
+
+    /// Each event's outcome and number of attempts in the product's books, oldest first.
+    async fn report(&self) -> Vec<(EventOutcome, i32)> {
+        let rows = self.observer.query(EVENTS, &[]).await.expect(EVENTS);
+        let events = Vec::from_iter(rows.iter().map(EventRow::from_row));
+
+        let found = books::store::subscriptions(&self.setup, &[SOURCE.to_owned()]).await;
+        let subscriptions = [(SOURCE.to_owned(), found.expect("subscriptions"))].into();
+        let entries = books::entries(&self.setup, &subscriptions, &events).await;
+
+        let entries = entries.expect("entries").into_iter().flatten();
+        entries.map(|entry| (entry.outcome, entry.attempts)).collect()
     }
 
     async fn rows(&self) -> Vec<Row> {

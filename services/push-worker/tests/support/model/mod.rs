@@ -1,6 +1,7 @@
 //! The model of delivery (ADR 53). `driver.rs` plays a story (`story.rs`) on PostgreSQL, and
 //! `reference.rs` says whether the promises of the documents hold.
 
+pub mod books;
 pub mod driver;
 pub mod operator;
 pub mod reference;

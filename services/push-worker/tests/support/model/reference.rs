@@ -4,9 +4,11 @@
 //! transaction. Quotations are from `concepts/ordering.md` and `reference/subscriptions.md` in
 //! `shared/docs/`, unless they name a source.
 
+use super::books::Requests;
 use super::story::{
     Action, Customer, Minutes, Order, PERIOD, RETRY_AFTER, Recovery, Response, SCHEDULE, Settings,
 };
+use hooks_inspector_api::report::EventOutcome;
 use uuid::Uuid;
 
 /// How many first attempts may pass a due retry. The worker's README gives retries half of the
@@ -29,6 +31,7 @@ pub enum Promise {
     NewestArrivesLast,
     ActionIsComplete,
     OutageEndsQuickly,
+    BooksBalance,
 }
 
 /// A broken promise.
@@ -109,6 +112,7 @@ struct Event {
     is_erased: bool,
     /// Whether the running action must still change it.
     awaits_action: bool,
+    requests: Requests,
 }
 
 impl Event {
@@ -165,6 +169,7 @@ impl Reference {
             is_replay: false,
             is_erased: false,
             awaits_action: false,
+            requests: Requests::default(),
         });
     }
 
@@ -353,6 +358,15 @@ impl Reference {
         })
     }
 
+    /// A report has said this about each event: its outcome, and its number of attempts.
+    pub fn check_report(&self, reported: &[(EventOutcome, i32)]) -> Checked {
+        assert_eq!(reported.len(), self.events.len());
+        self.events.iter().enumerate().try_for_each(|(index, event)| {
+            let expected = event.requests.entry(event.state, event.is_erased);
+            self.require(Promise::BooksBalance, index, reported[index] == expected)
+        })
+    }
+
     pub fn lose_lease(&mut self, index: usize, token: Uuid) {
         if self.events[index].state == State::Claimed(token) {
             self.events[index].has_lease = false;
@@ -373,6 +387,9 @@ impl Reference {
         response: Response,
         was_owner: bool,
     ) -> Checked {
+        let has_succeeded = response == Response::Accepted;
+        self.events[index].requests.add(has_succeeded);
+
         let is_owner = self.events[index].state == State::Claimed(token);
         self.require(
             Promise::StaleTokenChangesNothing,

@@ -28,10 +28,10 @@ const LAYERS: [(&str, &str); 6] = [
     ),
     (
         "inspector",
-        "app routes console alerts overview erasure findings events push audit accounts sources \
-         problems event_log ui http state",
+        "app routes console alerts overview erasure report findings events push audit accounts \
+         sources problems event_log ui http state",
     ),
-    ("inspector/domain", "push event_log store wording"),
+    ("inspector/domain", "books push event_log store wording"),
     (
         "hooksctl",
         "commands args dev forwarding results client database whole_config discovery output \

@@ -5,6 +5,7 @@ mod events;
 mod explain;
 mod problems;
 mod replay;
+mod report;
 
 use super::{Context, arguments};
 use anyhow::Result;
@@ -42,6 +43,7 @@ pub fn all() -> Vec<RegisteredTool> {
         register::<explain::ExplainEvent>(),
         register::<explain::ExplainRejection>(),
         register::<problems::ListProblems>(),
+        register::<report::GetReport>(),
         register::<replay::ReplayEvent>(),
     ]
 }

@@ -1,0 +1,4 @@
+//! The report, which accounts for every event.
+
+mod outcomes;
+mod outputs;

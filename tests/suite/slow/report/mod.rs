@@ -1,0 +1,4 @@
+//! The report, over long periods and many events.
+
+mod history;
+mod sizes;
