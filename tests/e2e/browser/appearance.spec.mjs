@@ -181,6 +181,7 @@ test.describe("with traffic", () => {
     await check("/subscriptions/new");
     await check("/subscriptions?alerts");
     await check(`/subscriptions/${warehouse.id}`);
+    await check(`/subscriptions/${warehouse.id}/balance?outcome=all`);
     await check(`/subscriptions/${warehouse.id}/settings`);
 
     await check("/tokens?include_revoked=1");

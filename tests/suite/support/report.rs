@@ -7,7 +7,10 @@ use hooks_testkit::relay::Relay;
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
-pub const SHOP: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
+pub const SHOP: &str = "
+  shop:
+    verifier: {type: token, from: 'header:X-Api-Key', event_type: 'json:/type'}
+    secret: KEY";
 pub const JSON: (&str, &str) = ("Content-Type", "application/json");
 
 pub async fn shop() -> Relay {

@@ -81,13 +81,13 @@ async fn events_without_a_delivery_are_told_apart() {
     follow(&relay, &advice, "Dismiss:").await;
     ctl(&relay, "subscriptions pause large").await;
     for _ in 0..2 {
-        send(&relay, small()).await;
+        send(&relay, json!({"amount": 5000})).await;
     }
     ctl(&relay, "events erase shop/5 --yes").await;
     expected = expected.replace("unreadable", "cancelled waiting erased");
     until_outcomes(&relay, "large", &expected).await;
 
-    ctl(&relay, "deliveries cancel -s large --all --yes").await;
+    ctl(&relay, "deliveries cancel -s large --yes").await;
     until_outcomes(&relay, "large", &expected.replace("waiting", "cancelled")).await;
     ctl(&relay, "report --check").await;
 }

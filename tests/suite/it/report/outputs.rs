@@ -112,7 +112,7 @@ async fn member_sees_only_their_sources_and_no_words_of_a_handler() {
 
 #[tokio::test]
 async fn mistakes_are_errors_and_not_empty_reports() {
-    let relay = push_relay(&format!("{SHOP}\n{}", SHOP.replace("shop", "door"))).await;
+    let relay = push_relay(&format!("{SHOP}{}", SHOP.replace("shop", "door"))).await;
     relay.add_subscription("shop", "app", &[]).await;
 
     for (options, code, words) in [

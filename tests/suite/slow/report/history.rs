@@ -3,7 +3,7 @@
 use crate::support::pages::assert_has;
 use crate::support::report::{SHOP, ctl, run, send, shop, until_outcomes};
 use crate::support::run_maintenance::{maintain, run_job};
-use crate::support::{PUSHING, push_relay, with_sources};
+use crate::support::push_relay;
 use hooks_testkit::relay::Relay;
 use serde_json::json;
 
@@ -17,7 +17,7 @@ async fn send_amounts(relay: &Relay, amounts: &[i64]) {
 
 #[tokio::test]
 async fn purged_delivery_does_not_pass_for_a_filtered_event() {
-    let relay = push_relay(&SHOP.replace('}', ", retention: forever}")).await;
+    let relay = push_relay(&format!("{SHOP}\n    retention: forever")).await;
     relay.add_subscription("shop", "large", &LARGE).await;
     send_amounts(&relay, &[5, 5000, 5, 5000]).await;
     until_outcomes(&relay, "large", "filtered_out delivered filtered_out delivered").await;
@@ -37,7 +37,7 @@ async fn forgotten_cancellation_does_not_pass_for_a_filter_either() {
     relay.add_subscription("shop", "large", &LARGE).await;
     ctl(&relay, "subscriptions pause large").await;
     send_amounts(&relay, &[5000]).await;
-    ctl(&relay, "deliveries cancel -s large --all --yes").await;
+    ctl(&relay, "deliveries cancel -s large --yes").await;
     until_outcomes(&relay, "large", "cancelled").await;
 
     let age = "update cancelled_backlogs set cancelled_at = now() - interval '40 days'";
@@ -57,7 +57,7 @@ async fn released_backlog_is_unknown_while_another_subscription_keeps_its_events
     send_amounts(&relay, &[5000]).await;
     relay.db.age_events("shop", "100 days").await;
 
-    let release = ["--maintain-once", "--release", "large", "--yes"];
+    let release = ["--release", "large", "--yes"];
     run_job(&relay, &release).await.expect_success();
 
     until_outcomes(&relay, "large", "unknown").await;
@@ -69,9 +69,7 @@ async fn report_says_when_retention_has_cut_into_its_period() {
     for (retention, age, inside, outside) in
         [("30d", "40 days", "41d", "38d"), ("1h", "2 hours", "3h", "100m")]
     {
-        let sources = SHOP.replace('}', &format!(", retention: {retention}}}"));
-        let relay = Relay::builder(&with_sources(&sources)).with_admin();
-        let relay = relay.start(&PUSHING).await;
+        let relay = push_relay(&format!("{SHOP}\n    retention: {retention}")).await;
         relay.add_subscription("shop", "app", &[]).await;
         send_amounts(&relay, &[1]).await;
         until_outcomes(&relay, "app", "delivered").await;
@@ -104,7 +102,7 @@ async fn upgrade_leaves_the_past_unknown_and_records_the_future() {
     ] {
         relay.db.execute(forget, &[]).await;
     }
-    let migrated = relay.try_ctl_on_database(&["migrate"]).await;
+    let migrated = relay.try_ctl_on_database(&["migrate", "--take-roles"]).await;
     migrated.expect_success();
     send_amounts(&relay, &[5]).await;
 

@@ -12,7 +12,7 @@ use time::{Duration, OffsetDateTime};
 /// A relay without a worker. Over three days, `shop` and `door` have got 6,000 events each, many at
 /// the same instants. All wait for `one` and `two` of `shop`, but every 1,000th was cancelled.
 async fn backlog() -> Relay {
-    let sources = format!("{SHOP}\n{}", SHOP.replace("shop", "door"));
+    let sources = format!("{SHOP}{}", SHOP.replace("shop", "door"));
     let relay = Relay::builder(&with_sources(&sources)).with_admin();
     let relay = relay.start(&PUSHING[..2]).await;
     for name in ["one", "two"] {
