@@ -100,6 +100,37 @@ create or replace function hooks_relay.outage_text(data jsonb)
     )
 $$;
 
+-- Says how many deliveries a subscription has given up since the last alert. If earlier ones are
+-- still given up, it adds the total, because readers take the number in an alert for the damage.
+create or replace function hooks_relay.given_up_text(of_id text, name text, occurrences int)
+    returns text
+    language sql stable as $$
+    select
+        case
+            when total <= occurrences then format(
+                '%s to subscription %s',
+                hooks_relay.pluralize(occurrences, 'delivery', 'deliveries'),
+                name
+            )
+            else format(
+                '%s to subscription %s, %s in all',
+                hooks_relay.pluralize(occurrences, 'more delivery', 'more deliveries'),
+                name,
+                case when total > 10000 then 'over 10000' else total::text end
+            )
+        end
+    from (
+        select count(*) as total
+        from (
+            select from hooks_relay.deliveries
+            -- `between` keeps PostgreSQL from scanning the failed deliveries of all subscriptions.
+            where state = 'failed' and subscription_id between of_id and of_id
+            order by subscription_id, id
+            limit 10001
+        ) given_up
+    ) counted
+$$;
+
 -- The message of a system event that does not belong to an incident. `name` is the name of the
 -- subscription or the source.
 --
@@ -133,9 +164,8 @@ create or replace function hooks_relay.system_event_text(
                 hooks_relay.name_or_id(name, data->>'subscription_id')
             )
             when 'delivery.failed' then format(
-                'hooks has given up on %s to subscription %s: %s.%s',
-                hooks_relay.pluralize(occurrences, 'delivery', 'deliveries'),
-                name,
+                'hooks has given up on %s: %s.%s',
+                hooks_relay.given_up_text(data->>'subscription_id', name, occurrences),
                 coalesce(
                     rtrim(data->>'error', '.'),
                     case data->>'reason'
@@ -346,6 +376,23 @@ create or replace function hooks_relay.is_notice_due(kind text, announced_at tim
     return hooks_relay.is_due(
         announced_at + hooks_relay.notice_interval(kind), hooks_relay.notice_interval(kind));
 
+-- Whether the last `delivery.failed` of a subject, which was stored at `announced_at`, is outdated,
+-- so that the next one must not wait for its interval. The inspector decides that when the given-up
+-- deliveries have grown severalfold, and says so by announcing their incident again (ADR 54).
+create or replace function hooks_relay.is_correction_due(
+    subject text, kind text, announced_at timestamptz
+) returns bool
+    language sql as $$
+    select $2 = 'delivery.failed' and exists (
+        select from hooks_relay.incidents incident
+        where incident.kind = 'failed_deliveries' and incident.subject = $1
+            and incident.closed_at is null
+            and incident.announced_at > greatest(incident.opened_at, $3)
+            -- A time in the future was recorded before the clock was set back.
+            and incident.announced_at <= clock_timestamp()
+    )
+$$;
+
 -- Adds occurrences to a notice, for the next system event of its subject and kind. Call it in the
 -- transaction that causes them, so that any worker can announce them, even if the caller dies after
 -- its commit.
@@ -362,9 +409,9 @@ create or replace function hooks_relay.count_notice(
 $$;
 revoke execute on function hooks_relay.count_notice from public;
 
--- Like `store_system_event`, but stores at most one event per `notice_interval`. Occurrences in
--- between are counted, and reported with the next event. Pass 0 as `occurrences` to report only the
--- occurrences that have already been counted.
+-- Like `store_system_event`, but stores at most one event per `notice_interval`, unless a correction
+-- is due. Occurrences in between are counted, and reported with the next event. Pass 0 as
+-- `occurrences` to report only the occurrences that have already been counted.
 create or replace function hooks_relay.append_system_event(
     subject text, kind text, event_id text, details jsonb, occurrences int default 1,
     public_url text default null
@@ -382,6 +429,7 @@ begin
         where recent.subject = append_system_event.subject
             and recent.kind = append_system_event.kind
             and not hooks_relay.is_notice_due(recent.kind, recent.announced_at)
+            and not hooks_relay.is_correction_due(recent.subject, recent.kind, recent.announced_at)
     );
     if is_due then
         perform from hooks_relay.source_heads where source = 'hooks.system' for no key update;
@@ -403,7 +451,10 @@ begin
     -- Another caller may have stored an event while this one waited.
     if is_due
         and notice.suppressed > 0
-        and hooks_relay.is_notice_due(notice.kind, notice.announced_at)
+        and (
+            hooks_relay.is_notice_due(notice.kind, notice.announced_at)
+            or hooks_relay.is_correction_due(notice.subject, notice.kind, notice.announced_at)
+        )
     then
         number := hooks_relay.store_system_event(
             subject, notice.kind, event_id, notice.details, notice.suppressed, public_url

@@ -19,6 +19,11 @@ use time::{Duration, OffsetDateTime};
 const CLOSING_DELAY: Duration = Duration::minutes(5);
 /// How many times larger an open incident must become to be announced again.
 const GROWTH_FACTOR: i64 = 10;
+/// The same for given-up deliveries. It is lower, because none of them arrives until a user acts.
+const GIVEN_UP_GROWTH_FACTOR: i64 = 3;
+/// How long that growth must last. Given-up deliveries don't get fewer by themselves, so this only
+/// lets one correction cover a whole burst.
+const GIVEN_UP_GROWTH_DELAY: Duration = Duration::MINUTE;
 
 text_enum! {
     /// Why an open incident is announced again.
@@ -70,7 +75,7 @@ pub struct Incident {
     /// The number of affected events against which growth is measured. It is the number that was
     /// last announced, or a smaller one to which the problem has shrunk for a while.
     pub size: Option<i64>,
-    /// When the problem became [`GROWTH_FACTOR`] times larger than `size`, if it still is.
+    /// When the problem became large enough to be announced again, if it still is.
     pub grown_since: Option<Timestamp>,
     /// When the problem shrank to half of `size` or less, if it is still that small.
     pub shrunk_since: Option<Timestamp>,
@@ -196,10 +201,12 @@ pub fn step<'a>(
             && let Some(retrying) = present(ProblemKind::Retrying, subject)
             && let Some(previous) = previous
             && !began_before(retrying, previous)
-            && !is_small_remainder(retrying, previous)
+            && !is_small_remainder(retrying.alert.size, previous)
         {
             updates.extend(when_only_retrying(retrying, previous, now));
-        } else if let Some(assessment) = found.get(&key) {
+        } else if let Some(assessment) = found.get(&key)
+            && !previous.is_some_and(|previous| is_mostly_over(assessment, previous))
+        {
             let is_covered = kind == ProblemKind::Retrying && failing.contains(subject);
             updates.extend(when_found(assessment, previous, is_covered, now));
         } else if let Some(previous) = previous {
@@ -267,7 +274,12 @@ fn when_found<'a>(
 
     if is_due {
         incident.severity = problem.severity;
-        return Some(Update::announce(Change::Open, incident, assessment, now));
+        let mut update = Update::announce(Change::Open, incident, assessment, now);
+        // A worker has announced the first given-up delivery, however many have followed by now.
+        if problem.kind == ProblemKind::FailedDeliveries {
+            update.incident.size = Some(1);
+        }
+        return Some(update);
     }
     if is_new_outage(assessment, &incident, now) {
         incident.since = problem.since.unwrap_or(incident.since);
@@ -283,9 +295,15 @@ fn began_before(assessment: &Assessment, incident: &Incident) -> bool {
     since.is_some_and(|since| incident.since.0 - since.0 >= USUAL_DELAY)
 }
 
-/// Whether the assessment affects at most a tenth as many events as the incident did.
-fn is_small_remainder(assessment: &Assessment, incident: &Incident) -> bool {
-    match (assessment.alert.size, incident.size) {
+/// Whether so little is left of the problem that its incident ends. A few events that can never be
+/// delivered must not withhold the all-clear for hundreds. They become an incident of their own.
+fn is_mostly_over(assessment: &Assessment, incident: &Incident) -> bool {
+    is_small_remainder(assessment.alert.remainder, incident)
+}
+
+/// Whether these are at most a tenth as many events as the incident has affected.
+fn is_small_remainder(remaining: Option<i64>, incident: &Incident) -> bool {
+    match (remaining, incident.size) {
         (Some(remaining), Some(known_size)) => remaining * GROWTH_FACTOR <= known_size,
         _ => false,
     }
@@ -344,6 +362,12 @@ fn has_grown(incident: &mut Incident, size: Option<i64>, now: OffsetDateTime) ->
     };
     let known_size = *incident.size.get_or_insert(size);
 
+    // The size of this kind never shrinks, because a slow retry is judged against it at its end.
+    if incident.kind == ProblemKind::FailedDeliveries {
+        let is_larger = size >= GIVEN_UP_GROWTH_FACTOR * known_size;
+        return held_for(&mut incident.grown_since, is_larger, now) >= GIVEN_UP_GROWTH_DELAY;
+    }
+
     let is_smaller = size <= known_size / 2;
     if has_lasted(&mut incident.shrunk_since, is_smaller, now) {
         incident.size = Some(size);
@@ -370,18 +394,22 @@ fn has_new_cause(incident: &mut Incident, assessment: &Assessment, now: OffsetDa
     has_lasted(&mut incident.other_cause_since, differs, now)
 }
 
-/// Records in `since` when a condition began to hold. Returns whether it has held for
-/// [`USUAL_DELAY`].
+/// Like [`held_for`], but returns whether the condition has held for [`USUAL_DELAY`].
 fn has_lasted(since: &mut Option<Timestamp>, holds: bool, now: OffsetDateTime) -> bool {
+    held_for(since, holds, now) >= USUAL_DELAY
+}
+
+/// Records in `since` when a condition began to hold, and returns for how long it has.
+fn held_for(since: &mut Option<Timestamp>, holds: bool, now: OffsetDateTime) -> Duration {
     if !holds {
         *since = None;
-        return false;
+        return Duration::ZERO;
     }
 
     // A time in the future was recorded before the clock was set back.
     let began = since.map_or(now, |since| since.0.min(now));
     *since = Some(Timestamp(began));
-    now - began >= USUAL_DELAY
+    now - began
 }
 
 fn first_sighting(assessment: &Assessment, now: OffsetDateTime) -> Incident {

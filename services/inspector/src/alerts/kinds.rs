@@ -21,7 +21,8 @@ pub enum Alerting {
     /// changes.
     Separately(Duration),
     /// The service that causes the problem sends an event of this type, so the inspector sends only
-    /// `problem.ended`.
+    /// `problem.ended`. If the incident is announced again, so is that event (`is_correction_due` in
+    /// SQL).
     AnnouncedBy(&'static str),
     /// One `problem.opened` is sent for each occurrence, and nothing at its end.
     Once,
@@ -111,7 +112,8 @@ pub fn describe(kind: ProblemKind) -> KindDescription {
             sentence: "Deliveries were given up.",
             advice: "Repair the receiver, and retry them. If you cancel them instead, the \
                      receiver never gets those events.",
-            end: "They are retried, cancelled or expired.",
+            end: "They are retried, cancelled or expired. The end of the alert is also announced \
+                  if at most a tenth of them remain.",
         },
         ProblemKind::UnreadableEvents => KindDescription {
             alerting: Alerting::After(Duration::ZERO),

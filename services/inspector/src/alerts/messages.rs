@@ -163,10 +163,6 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
     if let Some(size) = assessment.alert.size {
         data["size"] = json!(size);
     }
-    // A repeated alert describes the problem as it is now.
-    if let (Change::Repeat(_), Some(since)) = (update.change, assessment.problem.since) {
-        data["since"] = json!(since);
-    }
 }
 
 /// The text about one incident.

@@ -113,7 +113,7 @@ fn remaining_work(state: &AppState, survey: &Survey, incident: &Incident) -> Opt
             let advice = resend::after_rejection(state, &incident.name);
             Some(advice.unwrap_or_else(|| "Unless the provider retries, resend them.".to_owned()))
         }
-        ProblemKind::Failing | ProblemKind::Retrying => {
+        ProblemKind::Failing | ProblemKind::Retrying | ProblemKind::FailedDeliveries => {
             let mut subscriptions = survey.subscriptions.iter();
             let facts = subscriptions.find(|facts| facts.id.as_str() == incident.subject)?;
             failures::remaining_failures(facts)

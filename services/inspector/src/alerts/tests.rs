@@ -249,6 +249,45 @@ fn outage_ends_although_a_small_remainder_is_still_retried() {
 }
 
 #[test]
+fn given_up_deliveries_are_announced_again_when_they_have_tripled() {
+    let mut chat = Chat::default();
+    let mut known_size_after = |minutes, size| {
+        let alerts = chat.during(minutes, &sized(ProblemKind::FailedDeliveries, size));
+        assert_eq!(alerts, "", "a worker sends the correction");
+        chat.incidents[0].size
+    };
+
+    // The first alert has named one, even if the first evaluation finds more.
+    assert_eq!(known_size_after(2, 40), Some(1));
+    assert_eq!(known_size_after(1, 50), Some(50));
+    assert_eq!(known_size_after(20, 149), Some(50));
+    assert_eq!(known_size_after(2, 150), Some(150));
+    assert_eq!(known_size_after(20, 20), Some(150));
+}
+
+#[test]
+fn given_up_deliveries_end_once_when_a_tenth_remains() {
+    let mut chat = Chat::default();
+    let given_up = |size, remainder| {
+        let mut assessments = sized(ProblemKind::FailedDeliveries, size);
+        assessments[0].alert.remainder = remainder;
+        assessments
+    };
+    assert_eq!(chat.during(20, &given_up(450, Some(450))), "");
+
+    // Most are still being retried, or too many remain, or more are being given up.
+    for (size, remainder) in [(6, Some(450)), (46, Some(46)), (6, None)] {
+        assert_eq!(chat.during(20, &given_up(size, remainder)), "");
+    }
+
+    assert_eq!(chat.during(5, &given_up(45, Some(45))), "");
+    assert_eq!(
+        chat.during(60, &given_up(45, Some(45))),
+        "failed_deliveries.ended"
+    );
+}
+
+#[test]
 fn new_cause_after_an_outage_alerts_again() {
     let failing_with = |kind: ProblemKind, cause: &str| {
         let mut assessments = sized(kind, 20);

@@ -114,7 +114,7 @@ fn subject_text(incident: &Incident) -> String {
 
 /// What works again, what is left to do, and how long the problem has lasted.
 fn repair_text(incident: &Incident, remaining_work: Option<String>) -> String {
-    let mut sentences = vec![repair_sentence(incident)];
+    let mut sentences = vec![repair_sentence(incident, remaining_work.is_some())];
     sentences.extend(remaining_work);
 
     if let Some(until) = incident.until() {
@@ -131,7 +131,7 @@ fn repair_text(incident: &Incident, remaining_work: Option<String>) -> String {
 /// The first sentence of the alert for a repair. Many problems also end when a setting is removed
 /// or nothing is left to send, so their sentences say only that the problem is gone, not that
 /// anything succeeded.
-fn repair_sentence(incident: &Incident) -> String {
+fn repair_sentence(incident: &Incident, has_remaining_work: bool) -> String {
     let name = &incident.name;
     let was_outage = incident.severity == Severity::Error;
 
@@ -155,6 +155,9 @@ fn repair_sentence(incident: &Incident) -> String {
         ProblemKind::Disabled | ProblemKind::Paused => format!("Subscription {name} was resumed."),
         ProblemKind::SourcePaused => format!("Source {name} was resumed."),
         ProblemKind::Quarantined => format!("Subscription {name} is no longer quarantined."),
+        ProblemKind::FailedDeliveries if has_remaining_work => {
+            format!("Most of the given-up deliveries to subscription {name} have arrived.")
+        }
         ProblemKind::FailedDeliveries => {
             format!("Subscription {name} has no given-up deliveries any more.")
         }

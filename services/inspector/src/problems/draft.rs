@@ -46,6 +46,9 @@ pub struct AlertFacts {
     /// How many events or requests are affected. If a rule sets this, the problem alerts again when
     /// the number grows a lot.
     pub size: Option<i64>,
+    /// How many of those events are still not delivered, once no more are being given up. If they
+    /// are few, the incident ends although the problem remains.
+    pub remainder: Option<i64>,
     /// When all requests began to fail. None if these failures only continue an earlier outage.
     pub outage_since: Option<OffsetDateTime>,
     /// The status or the kind of error with which most deliveries fail.
@@ -155,6 +158,12 @@ impl Draft {
     /// Sets [`AlertFacts::size`].
     pub fn size(mut self, size: i64) -> Self {
         self.alert.size = Some(size);
+        self
+    }
+
+    /// Sets [`AlertFacts::remainder`].
+    pub fn remainder(mut self, remainder: Option<i64>) -> Self {
+        self.alert.remainder = remainder;
         self
     }
 

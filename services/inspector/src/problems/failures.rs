@@ -1,8 +1,8 @@
 //! The rules for deliveries that fail: an outage of the receiver, retries of some deliveries, and
 //! given-up deliveries. The three alert at different times, but are described in the same way.
 //!
-//! These rules never read a handler's response. `push::failure_groups` adds the handler's errors to
-//! the problems afterwards, if the caller asks for them.
+//! These rules never read a handler's response. `Problems::read_with_errors` adds the handler's
+//! errors afterwards, if the caller asks for them.
 
 use super::draft::{Draft, duration_text};
 use super::store::{LastFailure, SubscriptionFacts};
@@ -17,11 +17,15 @@ use hooks_push_api::settings::SubscriptionSettings;
 use hooks_push_api::{
     Debounce, ErrorKind, Lag, RemovedCredential, SignatureRenewal, encrypted_settings, timeout,
 };
-use time::OffsetDateTime;
+use time::{Duration, OffsetDateTime};
 use tokio_postgres::types::Json;
 
 /// The maximum number of ordering keys that the SQL function `blocked_keys` returns.
 const MAX_BLOCKED_KEYS: usize = 20;
+
+/// How long a given-up delivery counts as new. It is longer than the time between two evaluations,
+/// so that one of them sees each.
+const JUST_GIVEN_UP: Duration = Duration::MINUTE;
 
 const READ_OWN_OUTPUT: &str =
     "hooks has no error message from the handler, so look for one in the application's own output.";
@@ -120,8 +124,15 @@ impl SubscriptionRules<'_> {
             _ => "Requests have been failing".to_owned(),
         };
 
+        // A user's retry keeps the age of a delivery. It gets time to work, or every repair would
+        // raise an alert.
+        let has_had_time = facts
+            .requeued_since
+            .is_none_or(|since| self.has_lasted(since, BRIEF_FAILURE));
+
         let draft = self
             .retries(ProblemKind::Retrying, severity, &history, since)
+            .alerts_if(has_had_time)
             .size(failing_count(facts));
         Some(draft)
     }
@@ -143,7 +154,7 @@ impl SubscriptionRules<'_> {
         let verb = if count == 1 { "fails" } else { "fail" };
         let failures = format!("{} {verb}{}", capped(count, "event"), diagnosis.phrase());
         let cost = impact_clause(facts, kind);
-        let details = blocked_keys_sentence(facts);
+        let details = earlier_failures_sentence(facts, since) + &blocked_keys_sentence(facts);
 
         let age = wording::age(elapsed);
         let message = format!("{failures}{cost}. {history} for {age}.{details}");
@@ -174,7 +185,9 @@ impl SubscriptionRules<'_> {
     pub(super) fn failed_deliveries(&self) -> Option<Draft> {
         let facts = self.facts;
         if facts.failed == 0 {
-            return None;
+            // A user's retry empties the list of given-up deliveries, but is no repair yet.
+            let draft = Draft::unknown(ProblemKind::FailedDeliveries);
+            return (facts.replayed > 0).then(|| draft.remainder(Some(facts.replayed)));
         }
 
         let diagnosis = Diagnosis::of_example(facts.failed_example.as_ref());
@@ -192,8 +205,14 @@ impl SubscriptionRules<'_> {
             advice += &format!(" {}", Debounce::BULK_RETRY_NOTE);
         }
 
+        let has_settled = facts
+            .last_given_up_at
+            .is_some_and(|at| self.has_lasted(at, JUST_GIVEN_UP));
+
         let draft = Draft::new(ProblemKind::FailedDeliveries, Severity::Error, message)
             .since(facts.failed_since)
+            .size(facts.failed)
+            .remainder(has_settled.then_some(facts.failed + facts.replayed))
             .advice(advice)
             .delivery(diagnosis.example.map(|last| &last.id));
         Some(draft)
@@ -352,6 +371,19 @@ fn impact_clause(facts: &SubscriptionFacts, kind: ProblemKind) -> String {
     match clauses.as_slice() {
         [only] => format!(", and {only}"),
         [first, second] => format!(", {first}, and {second}"),
+        _ => String::new(),
+    }
+}
+
+/// A sentence, with its leading space, that says when the given-up deliveries began to fail. Empty
+/// unless that was noticeably earlier than `since`. With a short retry schedule, no open delivery
+/// gets as old as the trouble.
+fn earlier_failures_sentence(facts: &SubscriptionFacts, since: OffsetDateTime) -> String {
+    match facts.failed_since {
+        Some(earlier) if since - earlier >= Duration::MINUTE => format!(
+            " The given-up events began to fail {} ago.",
+            duration_text(facts.read_at - earlier)
+        ),
         _ => String::new(),
     }
 }

@@ -219,7 +219,8 @@ async fn dismiss_service(context: &RequestContext) -> Result<bool, Error> {
 }
 
 /// Merges each subscription's problems about failures into one. The problem about retries already
-/// counts the given-up deliveries, so it replaces their problem and takes over its severity.
+/// counts the given-up deliveries, so it replaces their problem and takes over its severity, and
+/// its beginning if that is earlier.
 fn with_failures_merged(problems: impl Iterator<Item = Problem>) -> Vec<Problem> {
     let mut merged: Vec<Problem> = Vec::new();
     for problem in problems {
@@ -228,6 +229,7 @@ fn with_failures_merged(problems: impl Iterator<Item = Problem>) -> Vec<Problem>
             let mut of_subscription = earlier.take_while(|other| other.subject == problem.subject);
             if let Some(retries) = of_subscription.find(|other| other.is_about_failures()) {
                 retries.severity = problem.severity;
+                retries.since = retries.since.into_iter().chain(problem.since).min();
                 continue;
             }
         }

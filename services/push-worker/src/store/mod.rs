@@ -200,7 +200,7 @@ hooks_postgres::statements! {
     LAG = include_str!("lag.sql");
 
     /// Announces a subscription's notice in a system event. Stores no event if the previous
-    /// announcement of this notice is too recent (`notice_interval()`).
+    /// announcement of this notice is too recent (`notice_interval()`), and needs no correction.
     ANNOUNCE =
         "select hooks_relay.append_system_event(
              $subscription, $kind, $event_id, $details, 0, $public_url) as number";
@@ -210,7 +210,9 @@ hooks_postgres::statements! {
     DUE_NOTICES =
         "select subject as subscription, kind, details->>'reason' as reason
          from hooks_relay.system_notices
-         where suppressed > 0 and hooks_relay.is_notice_due(kind, announced_at)
+         where suppressed > 0
+             and (hooks_relay.is_notice_due(kind, announced_at)
+                 or hooks_relay.is_correction_due(subject, kind, announced_at))
              and (kind <> 'delivery.failed'
                  or hooks_relay.is_due(counted_at + interval '10 seconds', '10 seconds'))
          limit 100";

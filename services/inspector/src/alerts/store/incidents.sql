@@ -43,6 +43,11 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
             limit 1)
         when delivery.failure = 'expired' and delivery.state = 'failed' then 'expired'
         when incident.delivery_id is not null and delivery.state is null then 'expired'
+        -- A few given-up deliveries may remain after a repair, and this can be one of them.
+        when incident.kind = 'failed_deliveries' and delivery.state = 'failed' then case
+            when subscription.cancelled_at > incident.opened_at then 'cancelled'
+            when subscription.recovered_at > incident.since then 'repaired'
+        end
         when delivery.state = 'failed' then 'failed'
         when delivery.state = 'cancelled' and delivery.replaced_by is null then 'cancelled'
         when incident.kind = 'failing' and subscription.recovered_at > incident.since
@@ -54,8 +59,10 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
             then 'cancelled'
         -- These problems affect many deliveries, but the incident remembers only one, which may be
         -- the only success. So if any delivery was cancelled meanwhile, this is no repair.
-        when subscription.cancelled_at > incident.since and incident.kind in (
-            'failed_deliveries', 'retrying', 'lagging', 'paused', 'backing_off')
+        when subscription.cancelled_at > incident.since
+            and incident.kind in ('retrying', 'lagging', 'paused', 'backing_off') then 'cancelled'
+        -- This incident opens with the first given-up delivery, which can be days after `since`.
+        when subscription.cancelled_at > incident.opened_at and incident.kind = 'failed_deliveries'
             then 'cancelled'
         else 'repaired'
     end as reason,

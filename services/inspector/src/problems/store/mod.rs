@@ -117,7 +117,10 @@ pub struct SubscriptionFacts {
     pub lagging_since: Option<OffsetDateTime>,
     /// The number of failed deliveries; 1001 means more than 1000.
     pub failed: i64,
+    /// When the oldest failed delivery first failed.
     pub failed_since: Option<OffsetDateTime>,
+    /// When one of the counted failed deliveries was last given up.
+    pub last_given_up_at: Option<OffsetDateTime>,
     /// The newest failed delivery.
     pub failed_example: Option<Json<LastFailure>>,
     pub blocked_since: Option<OffsetDateTime>,
@@ -129,12 +132,17 @@ pub struct SubscriptionFacts {
     pub blocked_example: Option<Json<LastFailure>>,
     /// When the open delivery that has been failing longest first failed.
     pub retrying_since: Option<OffsetDateTime>,
+    /// If a user has queued that delivery again, when it first failed after that. Until it has, this
+    /// is `read_at`.
+    pub requeued_since: Option<OffsetDateTime>,
     /// The open delivery that has been failing longest, unless its event is from another source.
     pub open_example: Option<Json<LastFailure>>,
     /// How many open deliveries have a history entry; 1001 means more than 1000.
     pub retrying: i64,
     /// How many of the `retrying` deliveries a user has queued again, with no history entry since.
     requeued: i64,
+    /// How many of the `retrying` deliveries a user has ever queued again.
+    pub replayed: i64,
     /// The most frequent cause in a sample of up to 100 `retrying` deliveries.
     pub retry_cause: Option<Cause>,
     /// How many different causes that sample has.

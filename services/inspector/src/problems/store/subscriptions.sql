@@ -90,12 +90,13 @@ select subscription.*, now() as read_at,
         when new_failure.since is not null then greatest(new_failure.since, subscription.streak_since)
         when subscription.probe_failed then subscription.streak_since
     end as failing_since,
-    failures.total as failed, failures.since as failed_since,
+    failures.total as failed, least(oldest_failed.since, failures.first_at) as failed_since,
+    failures.last_at as last_given_up_at,
     blocked.since as blocked_since, coalesce(blocked.ids, '{}') as blockers,
     coalesce(blocked.waiting, 0) as blocked_events,
     script.cancels_all as script_cancels_all,
-    retrying.since as retrying_since,
-    retries.total as retrying, retries.requeued,
+    retrying.since as retrying_since, new_cycle.since as requeued_since,
+    retries.total as retrying, retries.requeued, retries.replayed,
     retry_causes.most_frequent as retry_cause, retry_causes.total as retry_causes,
     retry_causes.has_error_key is true as retries_name_error,
     examples.failed as failed_example, examples.open as open_example,
@@ -103,7 +104,7 @@ select subscription.*, now() as read_at,
 from subscriptions subscription
 -- The subscription's failed deliveries. A total of 1001 means more than 1000.
 cross join lateral (
-    select count(*) as total, min(completed_at) as since,
+    select count(*) as total, min(completed_at) as first_at, max(completed_at) as last_at,
         max(id) filter (where not from_other_source) as newest_id
     from (
         select delivery.id, delivery.completed_at, delivery.from_other_source
@@ -116,6 +117,20 @@ cross join lateral (
         limit (select 1001)
     ) failure
 ) failures
+-- When those deliveries began to fail, which is a whole retry schedule before they were given up.
+-- Ids begin with the time, so the lowest ones have failed first.
+cross join lateral (
+    select min(failure.since) as since
+    from (
+        select delivery.id, delivery.unsent_history
+        from hooks_relay.deliveries delivery
+        where failures.total > 0 and delivery.state = 'failed'
+            and delivery.subscription_id between subscription.id and subscription.id
+        order by delivery.subscription_id, delivery.id
+        limit (select 10)
+    ) oldest
+    cross join lateral hooks_relay.first_failure(oldest.id, oldest.unsent_history) failure
+) oldest_failed
 -- Whether its script has cancelled all of the newest deliveries, with the current settings.
 cross join lateral (
     select count(*) >= $min_unmatched::bigint as cancels_all
@@ -191,13 +206,28 @@ left join lateral (
     order by failure.since
     limit 1
 ) retrying on true
+-- If a user has queued that delivery again, when it began to fail after that, or else now.
+left join lateral (
+    select case
+        when hooks_relay.retry_budget_used(delivery) = 0 then now()
+        else least(
+            (select started_at from hooks_relay.attempts
+             where delivery_id = delivery.id
+                 and number = delivery.attempts - delivery.cycle_attempts + 1),
+            (delivery.unsent_history -> -nullif(delivery.unsent, 0) ->> 'at')::timestamptz)
+    end as since
+    from hooks_relay.deliveries delivery
+    where delivery.id = retrying.id and delivery.replayed
+    offset 0
+) new_cycle on true
 -- The open deliveries that have a history. Retries are due later than new deliveries, so this reads
 -- the deliveries that are due last.
 cross join lateral (
     select count(*) as total, array_agg(id) as ids,
-        count(*) filter (where retry_budget_used = 0) as requeued
+        count(*) filter (where retry_budget_used = 0) as requeued,
+        count(*) filter (where replayed) as replayed
     from (
-        select id, attempts + unsent_total as history_length,
+        select id, replayed, attempts + unsent_total as history_length,
             hooks_relay.retry_budget_used(deliveries)
         from hooks_relay.deliveries
         where retrying.id is not null
