@@ -6,7 +6,6 @@ use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext};
 use crate::problems::Problems;
 use crate::problems::store::rejections;
-use crate::push::failure_groups::add_errors;
 use crate::sources::series::{self, Aggregate, EVENT_COUNT, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
@@ -122,7 +121,6 @@ pub(crate) async fn problems(
         return Err(Error::invalid("source: no source has this name"));
     }
 
-    let mut problems = Problems::read(&context, &sources, Some(&query)).await?;
-    add_errors(&context, &mut problems.all).await?;
+    let problems = Problems::read_with_errors(&context, &sources, &query).await?;
     Ok(Json(problems.all.into()))
 }

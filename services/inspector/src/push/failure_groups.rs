@@ -7,8 +7,8 @@ use super::store::deliveries::{FailureRow, failures, group_by_cause};
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::ui::wording::status_name;
-use hooks_core::event::delivery::{DeliveryId, DeliveryState};
-use hooks_inspector_api::problems::{FrequentError, MAX_WITH_ERRORS, Problem};
+use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
+use hooks_inspector_api::problems::FrequentError;
 use hooks_inspector_api::push::{Attempt, DeliveryDetail};
 use hooks_outgoing::handler_error::{first_function, headline};
 use hooks_postgres::Connection;
@@ -21,26 +21,6 @@ pub const OTHER_RESPONSES: &str = "Other responses";
 /// The maximum number of causes whose example responses are read. The other causes are not split by
 /// error, because without examples their groups would all look the same.
 const MAX_EXAMPLES: usize = 5;
-
-/// Adds the most frequent errors to the most urgent problems, as the caller may see them.
-pub async fn add_errors(context: &RequestContext, problems: &mut [Problem]) -> Result<(), Error> {
-    let db = context.connection().await?;
-    let about_failures = problems
-        .iter_mut()
-        .filter(|problem| problem.is_about_failures());
-
-    for problem in about_failures.take(MAX_WITH_ERRORS) {
-        let Some(id) = &problem.subject.subscription_id else {
-            continue;
-        };
-        let failures = failures(&db, id).await?;
-        let mut groups = FailureGroups::of(&failures.rows, failures.is_partial);
-        groups.keep_largest();
-        groups.read_examples(context, &db).await?;
-        problem.errors = groups.frequent_errors();
-    }
-    Ok(())
-}
 
 /// A group of failures, with the number of its deliveries among those that were read.
 #[derive(Debug)]
@@ -122,7 +102,13 @@ impl FailureGroups {
         }
     }
 
-    /// Reads the errors that the groups quote.
+    /// Counts a subscription's failures, without the errors that the groups quote.
+    pub async fn read(db: &Connection, id: &SubscriptionId) -> Result<Self, Error> {
+        let failures = failures(db, id).await?;
+        Ok(Self::of(&failures.rows, failures.is_partial))
+    }
+
+    /// Reads the errors that the groups quote. `db` must not be in a transaction.
     pub async fn read_examples(
         &mut self,
         context: &RequestContext,
@@ -142,21 +128,23 @@ impl FailureGroups {
         Ok(())
     }
 
-    /// Keeps only the groups that a problem lists, the largest first.
-    fn keep_largest(&mut self) {
+    /// The largest groups, as a problem lists them. `db` must not be in a transaction.
+    pub async fn into_frequent_errors(
+        mut self,
+        context: &RequestContext,
+        db: &Connection,
+    ) -> Result<Vec<FrequentError>, Error> {
         self.groups.sort_by_key(|counted| Reverse(counted.count));
         self.groups.truncate(MAX_EXAMPLES);
-    }
+        self.read_examples(context, db).await?;
 
-    /// The groups as a problem lists them.
-    fn frequent_errors(&self) -> Vec<FrequentError> {
         let describe = |counted: &CountedGroup| FrequentError {
             id: counted.group.to_string(),
             count: counted.count as i64,
             cause: counted.group.cause.label(),
             text: self.text(counted),
         };
-        self.groups.iter().map(describe).collect()
+        Ok(self.groups.iter().map(describe).collect())
     }
 
     /// A group in one line: what the receiver said to its newest delivery, or what the cause means.

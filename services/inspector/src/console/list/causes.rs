@@ -12,7 +12,7 @@ use crate::push::store::deliveries::{FailureRow, failures};
 use crate::ui::icons::styled_icon;
 use crate::ui::list_address::{Param, Tab};
 use hooks_core::event::delivery::DeliveryId;
-use hooks_postgres::Connection;
+use hooks_postgres::{Connection, in_one_snapshot};
 use maud::{Markup, Render, html};
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -30,16 +30,22 @@ pub(super) struct Causes {
 }
 
 impl Causes {
+    /// Reads the causes, and the deliveries that the tabs count. Both come from one snapshot, so
+    /// that the causes add up to the count of Failures.
     pub async fn read(
         view: &ListView<'_>,
         db: &Connection,
-        undelivered: &NewestUndelivered,
-    ) -> Result<Self, Error> {
+    ) -> Result<(Self, NewestUndelivered), Error> {
         let (Tab::Failures, Some(subscription)) = (view.tab, &view.selected_subscription) else {
-            return Ok(Self::default());
+            return Ok((Self::default(), NewestUndelivered::read(view, db).await?));
         };
 
-        let failures = failures(db, &subscription.id).await?;
+        let (undelivered, failures) = in_one_snapshot(db, async {
+            let undelivered = NewestUndelivered::read(view, db).await?;
+            Ok::<_, Error>((undelivered, failures(db, &subscription.id).await?))
+        })
+        .await?;
+
         let mut chosen = None;
         if let Some(group) = chosen_cause(&view.address)? {
             chosen = Some(NamedGroup::read(view.context, db, group, &failures.rows).await?);
@@ -58,7 +64,7 @@ impl Causes {
         if !view.has_search() {
             causes.groups.read_examples(view.context, db).await?;
         }
-        Ok(causes)
+        Ok((causes, undelivered))
     }
 
     fn row_of(&self, entry: &UndeliveredEntry) -> Option<&FailureRow> {

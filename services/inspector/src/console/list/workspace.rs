@@ -195,8 +195,7 @@ impl<'a> List<'a> {
         open: Option<&ListPosition>,
         outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
-        let undelivered = NewestUndelivered::read(&view, db).await?;
-        let causes = Causes::read(&view, db, &undelivered).await?;
+        let (causes, undelivered) = Causes::read(&view, db).await?;
         let rows = match view.tab {
             Tab::Failures => Rows::Deliveries(
                 delivery_list::read_failures(&view, db, &undelivered, &causes).await?,

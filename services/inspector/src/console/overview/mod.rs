@@ -10,7 +10,6 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::overview::api;
 use crate::problems::{Problems, unreadable};
-use crate::push::failure_groups::add_errors;
 use crate::sources;
 use crate::sources::api::sources::{count_received, visible};
 use crate::ui::confirm::Confirmation;
@@ -105,8 +104,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         ));
     }
 
-    let mut problems = Problems::read(&context, &sources, Some(&ProblemQuery::default())).await?;
-    add_errors(&context, &mut problems.all).await?;
+    let problems = Problems::read_with_errors(&context, &sources, &ProblemQuery::default()).await?;
     let visit = FirstVisit::read(&context, &sources).await?;
     if let Some(visit) = &visit
         && visit.provider().is_none()

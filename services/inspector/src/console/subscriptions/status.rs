@@ -7,6 +7,7 @@ use crate::http::error::Error;
 use crate::problems::Problems;
 use crate::problems::store::SubscriptionFacts;
 use crate::push;
+use crate::push::failure_groups::FailureGroups;
 use crate::push::store::status::Activity;
 use crate::ui::confirm;
 use crate::ui::icons::{icon, styled_icon};
@@ -25,6 +26,8 @@ use time::OffsetDateTime;
 pub struct StatusPanel {
     subscription: Subscription,
     problems: Problems,
+    /// The failures that the problems and the numbers count.
+    pub groups: FailureGroups,
     /// A sentence that says what the subscription is doing.
     message: String,
     pub activity: Activity,
@@ -50,7 +53,7 @@ impl StatusPanel {
         context: &RequestContext,
         subscription: &Subscription,
     ) -> Result<Self, Error> {
-        let problems = Problems::read_one(context, &subscription.id).await?;
+        let (problems, groups) = Problems::read_with_failures(context, &subscription.id).await?;
 
         let db = context.connection().await?;
         let mut statuses =
@@ -64,6 +67,7 @@ impl StatusPanel {
             given_up: facts.map_or(subscription.failed, |facts| facts.failed),
             subscription: subscription.clone(),
             problems,
+            groups,
             message: status.message,
             activity: status.activity,
         })

@@ -9,8 +9,6 @@ use crate::console::parts::outcome;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::subscriptions::{find, listed_url};
-use crate::push::failure_groups::FailureGroups;
-use crate::push::store;
 use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copy_icon};
 use crate::ui::icons::{icon, styled_icon};
@@ -53,14 +51,12 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let sizes = series::values(&db, "pending", id, span, Aggregate::Max).await?;
     let ages = series::values(&db, "lag_seconds", id, span, Aggregate::Max).await?;
 
-    let failures = store::deliveries::failures(&db, &subscription.id).await?;
-    let mut groups = FailureGroups::of(&failures.rows, failures.is_partial);
-    groups.read_examples(&context, &db).await?;
     let blocked = ordering::blocked_keys(&db, &context.state.schemes, &subscription).await?;
     drop(db);
 
     let source = &subscription.source;
     let status = StatusPanel::load(&context, &subscription).await?;
+    let groups = &status.groups;
     let attempts =
         AttemptChart::of_subscription(&context, &subscription.id, source, period, span.axis)
             .await?;
@@ -75,7 +71,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let causes = CauseCard {
         context: &context,
         subscription: &subscription,
-        failures: &groups,
+        failures: groups,
         list: &failure_list,
         location: CardLocation::Page,
     };
