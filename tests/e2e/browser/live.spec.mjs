@@ -50,6 +50,42 @@ test("filters apply to live events", async ({ page, relay }) => {
   await expect(page.getByText("kept_out")).toHaveCount(0);
 });
 
+test("the counts follow the live list, and count no event twice", async ({ page, relay }) => {
+  const expectCounts = async (shown, total) => {
+    await expect(page.locator(".tabs [aria-current]")).toHaveText(`All ${total}`);
+    await expect(page.locator(".legend .swatch")).toHaveText(`${total} events`);
+    await expect(page.locator("#shown")).toHaveText(`${shown} of ${total}`);
+  };
+  await relay.sendMany(60, "orders", "earlier");
+  await page.clock.install();
+  await openLive(page, "/events?last=1h");
+  await expectCounts(PAGE_ROWS, 60);
+
+  // Only the stream can have changed the counts.
+  await page.route(/counts=1/, () => {});
+  await relay.sendMany(2, "orders", "later");
+  await expectCounts(PAGE_ROWS + 2, 62);
+  await checkView(page, "events-counted-live");
+
+  await page.unroute(/counts=1/);
+  await page.clock.fastForward(15_000);
+  await expect(page.locator(".tabs [data-counted]")).toHaveAttribute("data-counted", "62");
+  await relay.send("billing", "last", {});
+  await expectCounts(PAGE_ROWS + 3, 63);
+});
+
+test("the counts of a search follow its live list", async ({ page, relay }) => {
+  const legend = page.locator(".legend");
+  await openLive(page, "/events?type=wanted");
+  await expect(legend).toHaveText("0 matching events All times");
+
+  await relay.send("orders", "other", {});
+  await relay.send("orders", "wanted", {});
+  await expect(legend).toHaveText("1 matching event All times");
+  await expect(page.locator(".tabs [aria-current]")).toHaveText("All 1");
+  await checkView(page, "search-counted-live");
+});
+
 test("a page reconnects after a rejected stream and shows the events in between", async ({
   page,
   relay,

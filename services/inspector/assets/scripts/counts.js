@@ -4,6 +4,7 @@
 import { all, find, findPart, part } from "./dom.js";
 import { clearFailure, showFailure } from "./failure-note.js";
 import { markOpenRow, replace, rowLinks } from "./list.js";
+import { countFrom } from "./live-counts.js";
 import { showRefreshResult } from "./live.js";
 import { loadPage } from "./load.js";
 import { onReplaced } from "./parts.js";
@@ -57,6 +58,16 @@ function updateInPlace(page) {
   }
 }
 
+/**
+ * Replaces the counts above and below the rows.
+ * @param {Document} page
+ */
+function replaceCounts(page) {
+  replace("summary", page);
+  replace("shown", page);
+  countFrom(page);
+}
+
 // Loads the counts and the histogram again, and in Failures and Waiting also the rows.
 async function refreshCounts() {
   const list = part("list");
@@ -91,7 +102,7 @@ async function refreshCounts() {
     return;
   }
 
-  if (!hasFocus("summary")) replace("summary", page);
+  if (!hasFocus("summary")) replaceCounts(page);
   else if (findPart("outcome") && !hasFocus("outcome")) replace("outcome", page);
   if (findPart("deliveries")) updateInPlace(page);
 }

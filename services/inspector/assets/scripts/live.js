@@ -1,6 +1,7 @@
 // Adds new events to the list as they arrive. Whenever moving the rows would disturb the reader or
 // cost too much, new events are only counted, and a link shows them.
 import { find, findPart, get, part, required } from "./dom.js";
+import { countAnew, countRows } from "./live-counts.js";
 import { moveToOlderPage } from "./older-link.js";
 import { onReplaced } from "./parts.js";
 import { updateResult } from "./rows.js";
@@ -180,8 +181,9 @@ class Follower {
   insert() {
     if (!this.list.isConnected) return;
 
-    // The stream may repeat the events that arrived while the page was being made.
-    for (const row of this.waitingRows.splice(0).filter((row) => !findPart(row.id))) {
+    // The stream may repeat the events of sources that its position had no room for.
+    const rows = this.waitingRows.splice(0).filter((row) => !findPart(row.id));
+    for (const row of rows) {
       row.classList.add("new");
       this.list.prepend(row);
       showLocalTimes(row);
@@ -191,6 +193,7 @@ class Follower {
     while (this.list.childElementCount > MAX_ROWS) {
       moveToOlderPage(required(this.list.lastElementChild));
     }
+    countRows(rows);
   }
 
   /** @param {HTMLElement} row */
@@ -227,6 +230,7 @@ function showButtonState() {
 
 function follow() {
   follower?.close();
+  countAnew();
   const list = find(document, "[data-live]");
   follower = list && new Follower(list);
   showButtonState();

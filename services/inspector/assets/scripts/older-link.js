@@ -15,7 +15,7 @@ const starts = new WeakMap();
  * @param {Element} row
  * @returns {Position}
  */
-function positionOf(row) {
+export function positionOf(row) {
   // A `Date` would lose the microseconds.
   const { dateTime } = get(row, "time", HTMLTimeElement);
   const [second, fraction = ""] = dateTime.replace("Z", "").split(".");

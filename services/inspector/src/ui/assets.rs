@@ -67,6 +67,7 @@ const SCRIPTS: &[(&str, &str)] = scripts![
     "keys.js",
     "forward-results.js",
     "list.js",
+    "live-counts.js",
     "live.js",
     "load.js",
     "older-link.js",

@@ -99,6 +99,8 @@ const NOT_WALKED: &[&str] = &[
     "status::KEYED_DELIVERY",
     // Used only for erased events. slow/plans.rs checks its plan.
     "erased::SHOW",
+    // Used only for a source that began in the last week. slow/plans.rs checks its plan.
+    "sources::YOUNG",
     // The scan before an erasure reads the whole log on purpose. slow/plans.rs checks the plan
     // of each step.
     "store::CONTENTS",

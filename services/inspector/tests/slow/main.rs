@@ -5,6 +5,7 @@
 mod support;
 
 mod access;
+mod agreeing_counts;
 mod bodies;
 mod bulk_actions;
 mod credentials;

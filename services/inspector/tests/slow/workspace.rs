@@ -343,15 +343,18 @@ async fn histogram_claims_no_count_for_times_before_its_bars() {
     }
 
     let partly_covered = text_of(&format!("{from}&source=alpha")).await;
-    assert_order(&partly_covered, &["3 events in the last 7 days"]);
+    assert_order(
+        &partly_covered,
+        &["3 events The chart shows only the last 7 days"],
+    );
 }
 
 #[tokio::test]
-async fn counting_since_1970_reads_only_the_days_on_which_sources_began() {
+async fn counting_since_1970_reads_only_the_days_with_events() {
     let db = TestDb::create().await;
     let url = db.url_for("inspector");
     let link = Proxy::to_database(&url).await;
-    let days_read = link.count(At::statement("sources::YOUNG"));
+    let days_read = link.count(At::statement("events::RANGES"));
 
     let app = TestApp::on(db, &format!("database_url: {}", link.url(&url))).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;

@@ -119,6 +119,7 @@ async fn read_below(
 ) -> Result<EventPage, Error> {
     let filter = EventFilter {
         below: below.clone(),
+        sequences: Some(view.up_to_heads()),
         ..view.filter.clone()
     };
     events::list(db, &view.visible, &filter).await

@@ -1,5 +1,6 @@
 //! The histogram above the list. Clicking a bar limits the list to that bar's period.
 
+use super::count::Count;
 use super::page::ListPage;
 use super::view::ListView;
 use crate::console::parts::chart::{event_period, visible_attempts};
@@ -10,7 +11,7 @@ use crate::push::store::totals::{self, TotalsScope};
 use crate::ui::list_address::Tab;
 use crate::ui::period;
 use crate::ui::plot::Axis;
-use crate::ui::wording::{grouped, time_ago};
+use crate::ui::wording::time_ago;
 use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::quantity::noun;
 use hooks_postgres::Connection;
@@ -31,6 +32,8 @@ pub(super) struct Histogram {
     bars: Bars,
     /// The time at which a search stopped reading older events. None if it has read all events.
     searched_back_to: Option<OffsetDateTime>,
+    /// Whether a search has found events that are older than the bars.
+    has_older_matches: bool,
 }
 
 impl Histogram {
@@ -54,6 +57,7 @@ impl Histogram {
             unit,
             bars: Bars::new(span, now),
             searched_back_to: None,
+            has_older_matches: false,
         }
     }
 
@@ -94,6 +98,7 @@ impl Histogram {
         let oldest = matches.rows.last().map(|(event, _)| event.received_at);
         let mut histogram = Self::new(view, BarUnit::Matches, oldest);
         histogram.searched_back_to = matches.next.as_ref().map(|end| end.at);
+        histogram.has_older_matches = oldest.is_some_and(|at| at < histogram.bars.axis.from);
 
         for (event, _) in &matches.rows {
             histogram.bars.add(event.received_at, 1);
@@ -127,11 +132,11 @@ impl Histogram {
 
     /// The number of successful attempts for the chosen subscription, if the bars cover the chosen
     /// period.
-    pub fn delivered_in_period(&self, view: &ListView<'_>) -> Option<i64> {
+    pub fn delivered_in_period(&self, view: &ListView<'_>) -> Option<Count> {
         if !self.covers_period(view) || view.selected_subscription.is_none() {
             return None;
         }
-        Some(self.chosen_bars(view).map(|bar| bar.count).sum())
+        Some(self.sum(view, |bar| bar.count))
     }
 
     /// Whether the bars reach back to the start of the chosen period.
@@ -152,43 +157,65 @@ impl Histogram {
         html! { div.histogram.deferred { a.link href=(counts_path) { "Count the matches" } } }
     }
 
-    pub fn render(&self, view: &ListView<'_>) -> Markup {
+    /// `all` is the count of the All tab, if it has one.
+    pub fn render(&self, view: &ListView<'_>, all: Option<Count>) -> Markup {
         self.bars
-            .render(self.legend(view), &view.address, &view.filter)
+            .render(self.legend(view, all), &view.address, &view.filter)
     }
 
-    fn count_text(&self, count: i64) -> Markup {
+    /// Adds up the chosen bars. That is an estimate if they come from samples, or if they count
+    /// attempts, whose totals can't be cut at the ends of a period.
+    fn sum(&self, view: &ListView<'_>, value: impl Fn(&Bar) -> i64) -> Count {
+        let is_cut = self.unit == BarUnit::Attempts && view.has_period();
+        Count::exactly(self.chosen_bars(view).map(value).sum())
+            .estimated_if(self.bars.is_sampled || is_cut)
+            .or_more_if(self.searched_back_to.is_some())
+    }
+
+    /// The count of the whole list, if the legend is about that instead of the chart's own span.
+    fn count_of_list(&self, view: &ListView<'_>, all: Option<Count>) -> Option<Count> {
+        match self.unit {
+            BarUnit::Matches => all,
+            BarUnit::Events => all.filter(|_| view.has_period()),
+            BarUnit::Attempts => None,
+        }
+    }
+
+    fn count_text(&self, count: Count) -> Markup {
         let singular = match self.unit {
             BarUnit::Events => "event",
             BarUnit::Matches => "matching event",
             BarUnit::Attempts => "delivery",
         };
-        html! { b { (grouped(count)) } " " (noun(count, singular)) }
+        html! {
+            b { (count.live()) } " " span data-noun=(singular) { (noun(count.number, singular)) }
+        }
     }
 
-    fn legend(&self, view: &ListView<'_>) -> Markup {
-        let count = self.chosen_bars(view).map(|bar| bar.count).sum();
-        let failed = self.chosen_bars(view).map(|bar| bar.failed).sum();
+    fn legend(&self, view: &ListView<'_>, all: Option<Count>) -> Markup {
+        let of_list = self.count_of_list(view, all);
+        let count = of_list.unwrap_or_else(|| self.sum(view, |bar| bar.count));
+        let failed = self.sum(view, |bar| bar.failed);
         let span = self.bars.span_name();
 
-        // The chosen period can begin before the bars do. The legend must then say so, or the bars'
-        // count would be mistaken for the list's.
-        let is_partial = view.has_period() && !self.covers_period(view);
-        let has_end = view.filter.until.is_some();
+        // The list can begin before the bars do. The legend must then say so, or the bars would be
+        // mistaken for the whole list.
+        let is_partial = self.has_older_matches || view.has_period() && !self.covers_period(view);
+        let is_about_list = of_list.is_some() || view.filter.until.is_some();
+        let has_count = of_list.is_some() || !(is_partial && is_about_list);
 
         html! {
-            @if is_partial && has_end {
-                span.cut { "The chart shows only the " (span.to_lowercase()) }
-            } @else {
-                span.swatch { (self.count_text(count)) }
-                @if failed > 0 {
-                    " " span.swatch.failed { b { (grouped(failed)) } " " (noun(failed, "failed attempt")) }
-                }
-                @if is_partial { " " span.cut { "in the " (span.to_lowercase()) } }
+            @if has_count { span.swatch { (self.count_text(count)) } " " }
+            @if has_count && failed.number > 0 {
+                span.swatch.failed { b { (failed) } " " (noun(failed.number, "failed attempt")) } " "
             }
-            " "
+            @if is_partial { span.cut {
+                @if is_about_list { "The chart shows only the " } @else { "in the " }
+                (span.to_lowercase())
+            } " " }
             @if let Some(at) = self.searched_back_to { span.end { "Searched back to " (time_ago(at)) } }
             @else if view.has_period() { a.link.end href=(view.path_with_period(&[])) { "Show all times" } }
+            @else if self.unit == BarUnit::Matches { span.end { "All times" } }
             @else { span.end { (span) } }
         }
     }

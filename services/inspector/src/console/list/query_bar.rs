@@ -1,7 +1,7 @@
 //! The bar above the list: the search box, the filters, and the buttons that act on all matching
 //! events. Each filter is a *chip*, a small button that opens a menu.
 
-use super::count::NewestUndelivered;
+use super::count::{NewestUndelivered, Received};
 use super::page::ListPage;
 use super::view::ListView;
 use crate::console::parts::group_name::NamedGroup;
@@ -9,7 +9,6 @@ use crate::console::parts::source_tile::source_tile;
 use crate::events::search::{Search, completion};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::sources::api::sources::count_received;
 use crate::ui::fields::{text, timestamp_field};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::list_address::{ListAddress, Param, Tab};
@@ -38,7 +37,7 @@ const PERIODS: [(&str, &str); 4] = [
 /// What the menus of the filters offer.
 pub(super) struct FilterMenus {
     /// How many events each source received in the chosen period, where that is known.
-    received: HashMap<String, i64>,
+    received: Option<Received>,
     types: Vec<String>,
 }
 
@@ -47,14 +46,8 @@ impl FilterMenus {
         view: &ListView<'_>,
         db: &Connection,
         page: &ListPage,
+        received: Option<Received>,
     ) -> Result<Self, Error> {
-        let mut received = HashMap::new();
-        if let (Some(from), None) = (view.filter.from, view.filter.until) {
-            let (counts, undercounted) = count_received(db, &view.heads, from).await?;
-            received = counts;
-            received.retain(|source, _| !undercounted.contains(source));
-        }
-
         let types = common_types(view, db, page).await?;
         Ok(Self { received, types })
     }
@@ -70,7 +63,7 @@ pub(super) fn show(
     page: &ListPage,
 ) -> Markup {
     let chips = html! {
-        (source_chip(view, ListAddress::PATH, &menus.received))
+        (source_chip(view, ListAddress::PATH, menus.received.as_ref()))
         (type_chip(view, &menus.types))
         (subscription_chip(view, undelivered))
         @if let Some(cause) = cause {
@@ -100,7 +93,7 @@ pub(super) fn show(
 pub(super) fn for_rejected(view: &ListView<'_>) -> Markup {
     bar(
         &view.address,
-        source_chip(view, "/rejected", &HashMap::new()),
+        source_chip(view, "/rejected", None),
         html! {},
     )
 }
@@ -206,7 +199,7 @@ fn choice(href: &str, is_chosen: bool, content: Markup) -> Markup {
     html! { a href=(href) aria-current=[is_chosen.then_some("true")] { (content) } }
 }
 
-fn source_chip(view: &ListView<'_>, path: &str, received: &HashMap<String, i64>) -> Markup {
+fn source_chip(view: &ListView<'_>, path: &str, received: Option<&Received>) -> Markup {
     let chosen = view.address.get(Param::Source);
     let link = |source| view.address.with_optional(Param::Source, source).at(path);
 
@@ -215,7 +208,7 @@ fn source_chip(view: &ListView<'_>, path: &str, received: &HashMap<String, i64>)
         (choice(&link(Some(name)), chosen == Some(name), html! {
             (source_tile(&view.context.state.schemes, name))
             span.cut { (name) }
-            @if let Some(count) = received.get(name) { " " span.end.hint.num { (grouped(*count)) } }
+            @if let Some(received) = received { " " span.end.hint.num { (received.of_source(name)) } }
         }))
     } };
     chip("Source", chosen, &link(None), menu)

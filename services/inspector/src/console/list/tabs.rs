@@ -9,13 +9,11 @@ use crate::console::parts::own_forward_results::OwnForwardResults;
 use crate::events::undelivered::UndeliveredEntries;
 use crate::events::{self, EventFilter};
 use crate::http::error::Error;
-use crate::sources::api::sources::count_received;
 use crate::sources::store::rejected;
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_postgres::Connection;
 use maud::{Markup, html};
-use time::{Duration, OffsetDateTime};
 
 /// The maximum number of backlog events that are counted if the list has a search or a time period,
 /// because each event then has to be read.
@@ -58,15 +56,40 @@ impl TabCounts {
         }
     }
 
-    /// Reads the counts for a list without a search. The count of Delivered is left out, because it
-    /// comes from the histogram.
+    fn of_mut(&mut self, tab: Tab) -> Option<&mut Count> {
+        match tab {
+            Tab::All => self.all.as_mut(),
+            Tab::Failures => self.failed.as_mut(),
+            Tab::Waiting => self.pending.as_mut(),
+            Tab::Delivered => self.delivered.as_mut(),
+            Tab::Cancelled | Tab::Unreadable | Tab::Undelivered | Tab::WithoutDeliveries => None,
+        }
+    }
+
+    /// Makes the count of the current tab agree with its rows.
+    fn agree_with(&mut self, tab: Tab, page: &ListPage) {
+        let rows = page.times.len() as i64;
+        if page.is_whole_list() && tab == Tab::All {
+            self.all = Some(Count::exactly(rows));
+        } else if let Some(count) = self.of_mut(tab) {
+            // A list that fits on one page needs no estimate.
+            *count = if page.is_whole_list() && count.is_estimate {
+                Count::exactly(rows)
+            } else {
+                count.at_least(rows)
+            };
+        }
+    }
+
+    /// Reads the counts for a list without a search. Those of All and Delivered are left out, because
+    /// they come from the period and from the histogram.
     pub async fn read(
         view: &ListView<'_>,
         db: &Connection,
         undelivered: &NewestUndelivered,
     ) -> Result<Self, Error> {
         Ok(Self {
-            all: count_all(view, db).await?,
+            all: None,
             failed: Some(undelivered.count_failed(&undelivered.failed)),
             pending: Some(count_pending(view, db, &undelivered.untried).await?),
             delivered: None,
@@ -88,10 +111,12 @@ pub(super) struct ListSummary {
 }
 
 impl ListSummary {
+    /// `all` is the number of events in the chosen period, before any search, if that is known.
     pub async fn read(
         view: &ListView<'_>,
         db: &Connection,
         undelivered: &NewestUndelivered,
+        all: Option<Count>,
         page: &ListPage,
         retry_outcome: Option<RetryOutcome>,
     ) -> Result<Self, Error> {
@@ -102,34 +127,20 @@ impl ListSummary {
         } else if view.has_search() {
             let (counts, histogram) = count_matches(view, db, undelivered).await?;
             (counts, Some(histogram))
-        } else if retry_outcome.is_some() {
-            (TabCounts::read(view, db, undelivered).await?, None)
         } else {
-            let histogram = Histogram::read(view, db, page).await?;
-            let delivered = histogram.delivered_in_period(view).map(Count::exactly);
-            let counts = TabCounts::read(view, db, undelivered).await?;
-            (
-                TabCounts {
-                    delivered,
-                    ..counts
-                },
-                Some(histogram),
-            )
+            let mut counts = TabCounts::read(view, db, undelivered).await?;
+            let mut histogram = None;
+            if retry_outcome.is_none() {
+                let bars = histogram.insert(Histogram::read(view, db, page).await?);
+                counts.delivered = bars.delivered_in_period(view);
+            }
+            (TabCounts { all, ..counts }, histogram)
         };
-
-        // A list that fits on one page needs no estimate.
-        let rows = Count::exactly(page.times.len() as i64);
-        let is_whole_list = page.is_whole_list();
-        if is_whole_list && view.tab == Tab::All {
-            counts.all = Some(rows);
-        }
-        if is_whole_list && view.tab == Tab::Delivered && counts.delivered.is_some() {
-            counts.delivered = Some(rows);
-        }
+        counts.agree_with(view.tab, page);
 
         let total = counts
             .of(view.tab)
-            .filter(|_| !is_whole_list && !view.address.has(Param::Cause));
+            .filter(|_| !page.is_whole_list() && !view.address.has(Param::Cause));
         Ok(Self {
             counts,
             is_deferred,
@@ -167,7 +178,7 @@ impl ListSummary {
                 (tabs(view, Some(view.tab), &self.counts, own_results))
                 @match (&self.retry_outcome, &self.histogram) {
                     (Some(outcome), _) => (outcome.card(view.context, &view.address)),
-                    (None, Some(histogram)) => (histogram.render(view)),
+                    (None, Some(histogram)) => (histogram.render(view, self.counts.all)),
                     (None, None) => (Histogram::placeholder(&counts_path)),
                 }
             }
@@ -192,7 +203,9 @@ pub(super) fn tabs(
     html! { nav.tabs aria-label="State" {
         @for tab in shown.iter().copied().chain(extra) {
             a href=(view.tab_path(tab)) aria-current=[(current == Some(tab)).then_some("page")] {
-                (tab.name()) (badge(counts.of(tab), tab == Tab::Failures))
+                (tab.name())
+                @if tab == Tab::All { (live_badge(counts.all)) }
+                @else { (badge(counts.of(tab), tab == Tab::Failures)) }
             }
         }
         @if shows_rejected(view) {
@@ -210,6 +223,15 @@ pub(super) fn tabs(
 fn badge(count: Option<Count>, is_bad: bool) -> Markup {
     html! { @if let Some(count) = count && !count.is_zero() {
         " " span.count.bad[is_bad && count.number > 0] { (count) }
+    } }
+}
+
+/// The badge of All. It exists even for no events, because the live list may add some.
+fn live_badge(count: Option<Count>) -> Markup {
+    html! { @if let Some(count) = count {
+        " " span.count data-counted=(count.number) hidden[count.is_zero()] {
+            @if !count.is_zero() { (count) }
+        }
     } }
 }
 
@@ -243,30 +265,6 @@ async fn count_rejected(view: &ListView<'_>, db: &Connection) -> Result<Option<C
     Ok(Some(Count::exactly(count)))
 }
 
-/// Counts the events of the chosen period from the sampled event counters. The samples go back one
-/// week and are kept per source, so there is no count for an earlier start or for a subscription.
-async fn count_all(view: &ListView<'_>, db: &Connection) -> Result<Option<Count>, Error> {
-    let oldest_sampled = OffsetDateTime::now_utc() - Duration::WEEK - Duration::MINUTE;
-    let Some(from) = view.filter.from.filter(|from| *from >= oldest_sampled) else {
-        return Ok(None);
-    };
-    if view.selected_subscription.is_some() {
-        return Ok(None);
-    }
-
-    let heads = view.listed_heads();
-    let (since_start, undercounted) = count_received(db, &heads, from).await?;
-    let mut number: i64 = since_start.values().sum();
-    if let Some(until) = view.filter.until {
-        let (since_end, _) = count_received(db, &heads, until).await?;
-        number -= since_end.values().sum::<i64>();
-    }
-
-    Ok(Some(
-        Count::exactly(number.max(0)).or_more_if(!undercounted.is_empty()),
-    ))
-}
-
 /// Counts the Waiting tab: untried deliveries, plus the events that subscriptions haven't reached.
 async fn count_pending(
     view: &ListView<'_>,
@@ -293,6 +291,7 @@ async fn count_pending(
         number: untried.number + backlog.number,
         may_be_more: untried.may_be_more || backlog.may_be_more,
         may_be_fewer: has_filter && backlog.number > 0,
+        is_estimate: false,
     })
 }
 
@@ -308,7 +307,11 @@ async fn count_matches(
         limit: MAX_COUNTED_MATCHES,
         ..view.filter.clone()
     };
-    let matches = events::list(db, &view.visible, &filter).await?;
+    let up_to_heads = EventFilter {
+        sequences: Some(view.up_to_heads()),
+        ..filter.clone()
+    };
+    let matches = events::list(db, &view.visible, &up_to_heads).await?;
     let failed = undelivered.failed.clone().search(db, &filter).await?;
     let untried = undelivered.untried.clone().search(db, &filter).await?;
 

@@ -2,7 +2,9 @@
 
 use super::filter::parse_filter;
 use super::page::PAGE_ROWS;
+use crate::event_log::store::events::SequenceRange;
 use crate::events::EventFilter;
+use crate::events::selection::Sequences;
 use crate::events::undelivered::UndeliveredScope;
 use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
@@ -13,6 +15,7 @@ use crate::sources::store::sources::{SourceHead, heads};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_inspector_api::push::Subscription;
 use hooks_postgres::Connection;
+use std::collections::HashMap;
 
 /// What all parts of the workspace need to know about the request.
 #[derive(Debug)]
@@ -26,8 +29,8 @@ pub(super) struct ListView<'a> {
     /// The parsed filters, without the paging cursor.
     pub filter: EventFilter,
     pub visible: VisibleSources,
-    /// The heads of the visible sources. They are read before the rows, so that the stream of new
-    /// events may repeat an event but never skips one.
+    /// The heads of the visible sources. The rows and the counts of events end there, and the
+    /// stream of new events begins there, so that the browser can add to the counts.
     pub heads: Vec<SourceHead>,
     /// The subscriptions whose deliveries the caller may see.
     pub subscriptions: Vec<Subscription>,
@@ -85,6 +88,17 @@ impl<'a> ListView<'a> {
             .iter()
             .filter(|head| self.filter.covers(&head.source));
         heads.cloned().collect()
+    }
+
+    /// The sequences of each visible source, up to its head.
+    pub fn logs(&self) -> Vec<SequenceRange> {
+        let log = |head: &SourceHead| SequenceRange::new(&head.source, 1..=head.sequence);
+        self.heads.iter().map(log).collect()
+    }
+
+    /// The same for a filter, which then leaves out the events that have arrived since.
+    pub fn up_to_heads(&self) -> HashMap<String, Sequences> {
+        Sequences::by_source(self.logs())
     }
 
     pub fn has_search(&self) -> bool {

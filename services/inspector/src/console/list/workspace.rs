@@ -1,7 +1,7 @@
 //! Assembles the workspace: the search bar, the tabs, the rows, and the open event beside them.
 
 use super::causes::Causes;
-use super::count::{Count, NewestUndelivered};
+use super::count::{Count, NewestUndelivered, Received};
 use super::delivery_list::{self, DeliveryList};
 use super::event_list::{self, EventList};
 use super::filter::parse_filter;
@@ -206,8 +206,11 @@ impl<'a> List<'a> {
             _ => Rows::Events(event_list::read(&view, db, open).await?),
         };
 
-        let summary = ListSummary::read(&view, db, &undelivered, rows.page(), outcome).await?;
-        let menus = FilterMenus::read(&view, db, rows.page()).await?;
+        let page = rows.page();
+        let received = Received::read(&view, db).await?;
+        let all = received.as_ref().and_then(|counts| counts.listed(&view));
+        let summary = ListSummary::read(&view, db, &undelivered, all, page, outcome).await?;
+        let menus = FilterMenus::read(&view, db, page, received).await?;
         Ok(Self {
             view,
             undelivered,
@@ -268,8 +271,10 @@ fn foot(
         }
         (query_bar::actions(view, page, "link only-narrow"))
 
-        span.end.num {
-            @if let Some(total) = total && !page.times.is_empty() { (shown) " of " (total) }
+        span.end.num id="shown" {
+            @if let Some(total) = total && !page.times.is_empty() {
+                span data-shown { (shown) } " of " (total.live())
+            }
         }
         @if !page.is_first { a.link href=(view.path()) { "Newest" } }
         @if let Some(next) = &page.next {

@@ -52,6 +52,8 @@ pub struct Bars {
     all: Vec<Bar>,
     /// Whether the bars count attempts instead of events.
     pub counts_attempts: bool,
+    /// Whether the counts come from samples, which can put an event into a neighbouring bar.
+    pub is_sampled: bool,
 }
 
 impl Bars {
@@ -69,6 +71,7 @@ impl Bars {
             axis,
             all: bars.collect(),
             counts_attempts: false,
+            is_sampled: false,
         }
     }
 
@@ -97,6 +100,7 @@ impl Bars {
         heads: &[SourceHead],
         is_whole_relay: bool,
     ) -> Result<(), Error> {
+        self.is_sampled = true;
         let (series, counters): (_, Vec<(&str, i64)>) = if is_whole_relay {
             (
                 TOTAL,
@@ -229,7 +233,7 @@ impl Bars {
 
         html! { a.outside[!bar.is_in_period(filter)] href=(href) tabindex="-1" {
             title {
-                (to_the_second(bar.slot.start)) " UTC: " (grouped(bar.count))
+                (to_the_second(bar.slot.start)) " UTC: " @if self.is_sampled { "about " } (grouped(bar.count))
                 @if self.counts_attempts { " delivered, " (grouped(bar.failed)) " failed" }
             }
             rect.hit x=(Self::percent(left)) width=(Self::percent(slot_width)) height=(HEIGHT) {}

@@ -94,7 +94,9 @@ async fn read_bars(
 fn histogram(name: &str, bars: &Bars) -> Markup {
     let count: i64 = bars.iter().map(|bar| bar.count).sum();
     let legend = html! {
-        span.swatch { b { (grouped(count)) } " " (noun(count, "event")) }
+        span.swatch {
+            b { @if bars.is_sampled { "about " } (grouped(count)) } " " (noun(count, "event"))
+        }
         " " span.end { (bars.span_name()) }
     };
     bars.render(

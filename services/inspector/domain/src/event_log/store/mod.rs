@@ -3,6 +3,7 @@
 pub mod days;
 pub mod erased;
 pub mod events;
+pub mod periods;
 pub mod summaries;
 pub mod time_limit;
 
@@ -14,6 +15,7 @@ pub fn statements() -> Vec<Sql> {
         days::STATEMENTS,
         erased::STATEMENTS,
         events::STATEMENTS,
+        periods::STATEMENTS,
         summaries::STATEMENTS,
     ]
     .concat()
