@@ -2,6 +2,7 @@
 //! that day. The times should differ by ten, and the memory should not.
 
 use crate::options::Options;
+use crate::receiver;
 use crate::relay::{Testbed, stop};
 use crate::report::ScenarioResults;
 use hooks_testkit::events::NewEvent;
@@ -102,7 +103,17 @@ async fn store(relay: &Testbed, events: usize) {
         relay.database.append_copies(&event, copies).await;
     }
 
-    for sql in [SUBSCRIPTIONS, DELIVERIES, "vacuum analyze", "checkpoint", LOCK_INDEXER] {
+    // The inspector is ready only if it can decrypt some subscription's secret.
+    let (receiver, _) = receiver::counting(Duration::ZERO).await;
+    relay.subscribe("idle", "s1", receiver, &[]).await;
+
+    for sql in [
+        SUBSCRIPTIONS,
+        DELIVERIES,
+        "vacuum analyze",
+        "checkpoint",
+        LOCK_INDEXER,
+    ] {
         relay.client.batch_execute(sql).await.expect(sql);
     }
 }
@@ -126,6 +137,9 @@ async fn count_lines(inspector: &Service, command: &str) -> usize {
         lines += buffer[..length].iter().filter(|b| **b == b'\n').count();
     }
 
-    assert!(hooksctl.wait().await.expect("an end").success(), "{command}");
+    assert!(
+        hooksctl.wait().await.expect("an end").success(),
+        "{command}"
+    );
     lines
 }

@@ -29,7 +29,9 @@ pub async fn judge(run: &Run, relay: &Deployment, subscriptions: &[Arc<Subscript
 
         let name = subscription.name();
         match last_result.into_inner() {
-            Ok(events) => run.say(&format!("the report of {name} is right about {events} events")),
+            Ok(events) => run.say(&format!(
+                "the report of {name} is right about {events} events"
+            )),
             Err(difference) => run.fail(format!("the report of {name} {difference}")),
         }
     }
@@ -42,7 +44,9 @@ async fn compare(
     subscription: &Subscription,
 ) -> Result<usize, String> {
     let command = ["report", "--subscription", subscription.name(), "--json"];
-    let list = relay.hooksctl(&[&command[..], &["--events"]].concat()).await;
+    let list = relay
+        .hooksctl(&[&command[..], &["--events"]].concat())
+        .await;
     let report = parse(&relay.hooksctl(&command).await);
     let source = &report["sources"][0];
     let deleted_before = time(&source["deleted_before"]);

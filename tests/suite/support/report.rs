@@ -23,7 +23,9 @@ pub async fn send(relay: &Relay, body: Value) {
 
 /// Runs a command whose words have no spaces. It may fail.
 pub async fn run(relay: &Relay, command: &str) -> Output {
-    relay.try_ctl_with(&Vec::from_iter(command.split(' ')), &[]).await
+    relay
+        .try_ctl_with(&Vec::from_iter(command.split(' ')), &[])
+        .await
 }
 
 /// The same, for a command that must succeed.
@@ -81,7 +83,12 @@ pub async fn after_an_outage() -> Relay {
     send(&relay, json!({"type": "invoice.paid", "customer": "cus_2"})).await;
     send(&relay, json!({"type": "invoice.sent", "customer": "cus_3"})).await;
     send(&relay, json!({"type": "customer.updated"})).await;
-    until_outcomes(&relay, "billing", "delivered given_up given_up filtered_out").await;
+    until_outcomes(
+        &relay,
+        "billing",
+        "delivered given_up given_up filtered_out",
+    )
+    .await;
 
     relay.receiver.respond("/billing", Script::status(200));
     relay

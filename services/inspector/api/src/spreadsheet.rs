@@ -87,7 +87,9 @@ fn is_short_number(text: &str) -> bool {
 
 /// Whether this has the form `2026-05-09`.
 fn is_date(text: &str) -> bool {
-    let pattern = text.bytes().map(|b| if b.is_ascii_digit() { b'0' } else { b });
+    let pattern = text
+        .bytes()
+        .map(|b| if b.is_ascii_digit() { b'0' } else { b });
     pattern.eq(*b"0000-00-00")
 }
 
@@ -154,7 +156,10 @@ mod tests {
     fn cells_are_quoted() {
         let row = || [vec!["a,\"b\"".to_owned(), "c;d".to_owned(), "7".to_owned()]];
 
-        assert_eq!(lines(row(), Quotes::Necessary), b"\"a,\"\"b\"\"\",c;d,7\r\n");
+        assert_eq!(
+            lines(row(), Quotes::Necessary),
+            b"\"a,\"\"b\"\"\",c;d,7\r\n"
+        );
         assert_eq!(
             lines(row(), Quotes::AllText),
             b"\"a,\"\"b\"\"\",\"c;d\",7\r\n"

@@ -120,6 +120,8 @@ pub struct Update<'a> {
     pub incident: Incident,
     /// The problem that the alert describes, if the incident opens or is announced again.
     pub assessment: Option<&'a Assessment>,
+    /// What has become of the incident's events, for the alert that ends it.
+    pub totals: Option<String>,
 }
 
 impl<'a> Update<'a> {
@@ -128,6 +130,7 @@ impl<'a> Update<'a> {
             change,
             incident,
             assessment: None,
+            totals: None,
         }
     }
 
@@ -150,9 +153,8 @@ impl<'a> Update<'a> {
         incident.other_cause_since = None;
 
         Self {
-            change,
-            incident,
             assessment: Some(assessment),
+            ..Self::new(change, incident)
         }
     }
 

@@ -169,7 +169,11 @@ fn describe_subject(data: &mut Value, update: &Update<'_>, text: &str) {
 fn incident_text(update: &Update<'_>, remaining_work: RemainingWork<'_>) -> String {
     let incident = &update.incident;
     if let Change::Close(reason) = update.change {
-        return wording::ended(incident, reason, remaining_work(incident));
+        let text = wording::ended(incident, reason, remaining_work(incident));
+        return match &update.totals {
+            Some(totals) => format!("{text} {totals}"),
+            None => text,
+        };
     }
 
     let own_text = update

@@ -13,6 +13,7 @@ pub mod metrics;
 pub mod store;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod wording;
 
 use crate::http::error::Error;
@@ -79,7 +80,8 @@ async fn evaluate(
     correct_reasons(&mut incidents, &sources, &survey.unreadable_sources);
 
     let now = permit.started_at;
-    let updates = incidents::step(&survey.assessments, &incidents, now);
+    let mut updates = incidents::step(&survey.assessments, &incidents, now);
+    totals::add(state, db, &mut updates).await?;
     let remaining_work = |incident: &Incident| remaining_work(state, &survey, incident);
     let mut reports = messages::reports(updates, &remaining_work, now);
     reports.extend(messages::reminder(

@@ -33,7 +33,11 @@ const KINDS: [ProblemKind; 4] = [
 
 /// Adds the totals and the report's command to the incidents of failures that end. If the totals
 /// can't be counted in time, the alert only has the command, because it must not be late.
-pub async fn add(state: &AppState, db: &Connection, updates: &mut [Update<'_>]) -> Result<(), Error> {
+pub async fn add(
+    state: &AppState,
+    db: &Connection,
+    updates: &mut [Update<'_>],
+) -> Result<(), Error> {
     let deadline = Instant::now() + COUNT_TIME;
 
     for update in updates {
@@ -67,7 +71,7 @@ async fn affected_period(
 
     // The first failure follows its event, and by a long time if there was a backlog.
     let since = incident.since.0;
-    let oldest = store::first_failed_event(db, source, &incident.subject, since).await?;
+    let oldest = store::oldest_tried_event(db, source, &incident.subject, since).await?;
     let from = oldest.unwrap_or(since).min(since - time::Duration::SECOND);
 
     let end = until.0.max(since).truncate_to_minute() + time::Duration::MINUTE;

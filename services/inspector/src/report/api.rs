@@ -147,13 +147,17 @@ async fn totals(
         ReportFormat::Csv => "",
     };
     let runtime = context.state.runtime.clone();
-    let parts = steps(runtime, (context, count), move |(context, mut count)| async move {
-        check_access(&context).await?;
-        if !count.advance(STEP_TIME).await? {
-            return Ok((sign_of_life.into(), Some((context, count))));
-        }
-        Ok((encode_totals(&context, count, format).await?, None))
-    });
+    let parts = steps(
+        runtime,
+        (context, count),
+        move |(context, mut count)| async move {
+            check_access(&context).await?;
+            if !count.advance(STEP_TIME).await? {
+                return Ok((sign_of_life.into(), Some((context, count))));
+            }
+            Ok((encode_totals(&context, count, format).await?, None))
+        },
+    );
     Ok(streamed(format, parts))
 }
 
@@ -225,12 +229,19 @@ fn sheet_of_events(context: RequestContext, listing: Listing, sheet: EventSheet)
     let runtime = context.state.runtime.clone();
 
     let start = (context, listing, sheet, None);
-    let lines = steps(runtime, start, |(context, listing, sheet, below)| async move {
-        check_access(&context).await?;
-        let page = listing.page(below, MAX_PAGE_ROWS as usize).await?;
-        let lines = sheet.lines(&page.rows);
-        Ok((lines, page.next.map(|next| (context, listing, sheet, Some(next)))))
-    });
+    let lines = steps(
+        runtime,
+        start,
+        |(context, listing, sheet, below)| async move {
+            check_access(&context).await?;
+            let page = listing.page(below, MAX_PAGE_ROWS as usize).await?;
+            let lines = sheet.lines(&page.rows);
+            Ok((
+                lines,
+                page.next.map(|next| (context, listing, sheet, Some(next))),
+            ))
+        },
+    );
     streamed(ReportFormat::Csv, head.chain(lines))
 }
 
@@ -247,7 +258,9 @@ fn streamed(
     parts: impl Stream<Item = Result<Vec<u8>, std::io::Error>> + Send + 'static,
 ) -> Response {
     let chunks = parts.try_filter(|part| ready(!part.is_empty()));
-    let response = with_format(format, |media| Response::stream(media, chunks.map_ok(Bytes::from)));
+    let response = with_format(format, |media| {
+        Response::stream(media, chunks.map_ok(Bytes::from))
+    });
     response.with_header("X-Accel-Buffering", "no")
 }
 

@@ -82,7 +82,10 @@ fn is_credential(field: &Field, text: &str, credentials: &CredentialFields) -> b
     let inner_names = text.split('"').filter(|_| is_json);
 
     // The empty name stands for the whole body.
-    credentials.contains("") || names.chain(inner_names).any(|name| credentials.forbids_quoting(name))
+    credentials.contains("")
+        || names
+            .chain(inner_names)
+            .any(|name| credentials.forbids_quoting(name))
 }
 
 fn shortened(text: String) -> String {

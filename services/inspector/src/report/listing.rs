@@ -234,6 +234,8 @@ struct Values {
 fn next_bodies(events: &[EventRow]) -> &[EventRow] {
     let day = Day::containing(events[0].received_at);
     let of_day = events.iter().take(BATCH_BODIES);
-    let count = of_day.take_while(|event| Day::containing(event.received_at) == day).count();
+    let count = of_day
+        .take_while(|event| Day::containing(event.received_at) == day)
+        .count();
     events::within_memory_limit(&events[..count])
 }

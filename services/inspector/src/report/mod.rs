@@ -69,7 +69,9 @@ impl Scope {
         let db = state.read_connection(may_use_standby).await?;
         let chosen = filter.find_subscription(&db, &visible).await?;
         if let Some(subscription) = &chosen {
-            let source = filter.source.get_or_insert_with(|| subscription.source.clone());
+            let source = filter
+                .source
+                .get_or_insert_with(|| subscription.source.clone());
             if *source != subscription.source {
                 let message = format!("the subscription belongs to {}", subscription.source);
                 return Err(Error::invalid_field("source", message));

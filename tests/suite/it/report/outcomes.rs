@@ -25,8 +25,18 @@ async fn suggested_retry_settles_the_books_and_the_affected_stay_listed() {
     );
 
     let advice = report.stderr.trim_end().to_owned() + " --yes";
-    follow(&relay, &advice, "2 events have not reached billing. Retry them:").await;
-    until_outcomes(&relay, "billing", "delivered recovered recovered filtered_out").await;
+    follow(
+        &relay,
+        &advice,
+        "2 events have not reached billing. Retry them:",
+    )
+    .await;
+    until_outcomes(
+        &relay,
+        "billing",
+        "delivered recovered recovered filtered_out",
+    )
+    .await;
     ctl(&relay, "report --check").await;
 
     let affected = "report -s billing --outcome recovered --field customer --csv";
@@ -51,12 +61,19 @@ async fn failed_replay_neither_undoes_an_arrival_nor_gets_into_a_suggestion() {
     let given_up = "select count(*) from deliveries where state = 'failed'";
     relay.db.wait_for(given_up, "3").await;
 
-    until_outcomes(&relay, "billing", "delivered given_up given_up filtered_out").await;
+    until_outcomes(
+        &relay,
+        "billing",
+        "delivered given_up given_up filtered_out",
+    )
+    .await;
     assert!((delay().await.expect("a delay") - before).abs() < 0.01 + before / 50.0);
 
     // A retry of everything that is given up would also send `shop/1`.
     for (options, listed) in [("", 2), (" --type invoice.sent", 1)] {
-        let advice = ctl(&relay, &format!("report -s billing{options}")).await.stderr;
+        let advice = ctl(&relay, &format!("report -s billing{options}"))
+            .await
+            .stderr;
         assert!(!advice.contains("retry"), "{advice}");
         let list = follow(&relay, &advice, "not reached billing. List").await;
         assert_eq!(list.stdout.matches("Given up").count(), listed, "{list:?}");
@@ -114,7 +131,10 @@ async fn lost_delivery_is_unknown_because_no_filter_explains_it() {
     until_outcomes(&relay, "app", "filtered_out unknown filtered_out").await;
     let check = run(&relay, "report --check").await;
     assert_eq!(check.code(), 6);
-    assert_has(&follow(&relay, &check.stderr, "no record").await.stdout, &["shop/2 Unknown"]);
+    assert_has(
+        &follow(&relay, &check.stderr, "no record").await.stdout,
+        &["shop/2 Unknown"],
+    );
 }
 
 #[tokio::test]
@@ -122,11 +142,19 @@ async fn scripts_and_debounce_get_their_own_columns() {
     let relay = shop().await;
     let script = |body: &str| {
         let text = format!("function handler(webhook) {{ {body}; return webhook; }}");
-        relay.config.add_file("script.js", &text).display().to_string()
+        relay
+            .config
+            .add_file("script.js", &text)
+            .display()
+            .to_string()
     };
     let path = script("webhook.cancel = webhook.payload.n == 1; webhook.payload.a.b");
-    relay.add_subscription("shop", "scripted", &["--transform", &path]).await;
-    relay.add_subscription("shop", "latest", &["--debounce", "1h"]).await;
+    relay
+        .add_subscription("shop", "scripted", &["--transform", &path])
+        .await;
+    relay
+        .add_subscription("shop", "latest", &["--debounce", "1h"])
+        .await;
 
     send(&relay, json!({"n": 1, "a": {}})).await;
     send(&relay, json!({"n": 2})).await;
@@ -136,11 +164,21 @@ async fn scripts_and_debounce_get_their_own_columns() {
     until_outcomes(&relay, "latest", "replaced waiting").await;
 
     let path = script("");
-    ctl(&relay, &format!("subscriptions update scripted --transform {path}")).await;
+    ctl(
+        &relay,
+        &format!("subscriptions update scripted --transform {path}"),
+    )
+    .await;
     until_outcomes(&relay, "scripted", "skipped recovered").await;
     let csv = ctl(&relay, "report --outcome recovered --csv").await.stdout;
     assert_eq!(column(&csv, "first_failure"), ["not_sent"]);
 
     let table = ctl(&relay, "report").await.stdout;
-    assert_has(&table, &["Source Received shop 2", "Filtered out Replaced Skipped Delay"]);
+    assert_has(
+        &table,
+        &[
+            "Source Received shop 2",
+            "Filtered out Replaced Skipped Delay",
+        ],
+    );
 }

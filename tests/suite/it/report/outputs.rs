@@ -40,7 +40,10 @@ async fn days_and_hours_are_those_of_the_users_zone() {
         &counts("Europe/Berlin", "hour").await,
         &["2026-10-25 02:00 +02:00: 1, 2026-10-25 02:00 +01:00: 1"],
     );
-    assert_has(&counts("Asia/Kolkata", "hour").await, &["2026-10-25 03:00 +05:30: 2"]);
+    assert_has(
+        &counts("Asia/Kolkata", "hour").await,
+        &["2026-10-25 03:00 +05:30: 2"],
+    );
 }
 
 #[tokio::test]
@@ -65,7 +68,16 @@ async fn spreadsheet_gets_text_and_no_credential() {
     assert_eq!(row[2], "'=HYPERLINK(\"x\")");
     assert_eq!(
         row[10..],
-        ["'820982911946154508", "Zoë, \"the\nbaker\"", "-500", "false", "a, b", "***", "***", ""]
+        [
+            "'820982911946154508",
+            "Zoë, \"the\nbaker\"",
+            "-500",
+            "false",
+            "a, b",
+            "***",
+            "***",
+            ""
+        ]
     );
     assert_has(&output.stderr, &["at `nothing`"]);
 
@@ -84,7 +96,10 @@ async fn member_sees_only_their_sources_and_no_words_of_a_handler() {
     let (_, outsider) = relay.user("olaf", "member", &[]).await;
 
     for form in ["", "events=true", "format=csv", "events=true&format=csv"] {
-        let own = relay.get(&member, &format!("/api/report?{form}")).await.text();
+        let own = relay
+            .get(&member, &format!("/api/report?{form}"))
+            .await
+            .text();
         assert!(own.contains("billing") && !own.contains("private"), "{own}");
 
         let foreign = relay.get(&outsider, &format!("/api/report?{form}")).await;
@@ -92,7 +107,11 @@ async fn member_sees_only_their_sources_and_no_words_of_a_handler() {
         assert!(!foreign.text().contains("shop"), "{}", foreign.text());
     }
 
-    let id: String = relay.db.query_one("select id from subscriptions", &[]).await.get(0);
+    let id: String = relay
+        .db
+        .query_one("select id from subscriptions", &[])
+        .await
+        .get(0);
     for path in [
         "/api/report?source=shop".to_owned(),
         format!("/api/report?subscription={id}"),
@@ -105,8 +124,15 @@ async fn member_sees_only_their_sources_and_no_words_of_a_handler() {
     let advice = relay.hooksctl(&member).run(&["report"]).await.stderr;
     assert_has(&advice, &["Retry them: ask an operator"]);
 
-    let listed = page(&relay, &format!("/subscriptions/{id}/balance?outcome=given_up")).await;
-    assert_has(&listed, &["4 Received 1 Delivered", "2 Given up", "shop/2", "shop/3"]);
+    let listed = page(
+        &relay,
+        &format!("/subscriptions/{id}/balance?outcome=given_up"),
+    )
+    .await;
+    assert_has(
+        &listed,
+        &["4 Received 1 Delivered", "2 Given up", "shop/2", "shop/3"],
+    );
     assert!(!listed.contains("shop/1"), "{listed}");
 }
 
@@ -131,7 +157,13 @@ async fn mistakes_are_errors_and_not_empty_reports() {
         assert_has(&output.stderr, &[words]);
     }
 
-    for query in ["outcome=waiting", "limit=5", "zone=Mars", "events=true&by=day", "by=,"] {
+    for query in [
+        "outcome=waiting",
+        "limit=5",
+        "zone=Mars",
+        "events=true&by=day",
+        "by=,",
+    ] {
         let response = relay.get(ADMIN, &format!("/api/report?{query}")).await;
         assert_eq!(response.status, 400, "{query}");
     }

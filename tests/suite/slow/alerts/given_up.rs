@@ -1,8 +1,11 @@
 //! With a short retry schedule, no delivery fails for long, although the incident does.
 
 use crate::support::incidents::{assert_only, broken_shop, run};
+use crate::support::pages::assert_has;
 use crate::support::problem_steps::Step::{self, *};
 use crate::support::receiver_outage::{assert_text, system_events};
+use crate::support::remedies::code;
+use crate::support::report::ctl;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::{Program, Relay};
@@ -141,10 +144,20 @@ async fn retry_of_all_given_up_deliveries_ends_the_incident_once() {
     reject(&relay, &[]);
     run(&mut relay, &[RETRY_GIVEN_UP, NONE_IS_OPEN]).await;
 
+    let end = only_end(&relay).await;
     assert_text(
-        &only_end(&relay).await,
+        &end,
         "Subscription shop has no given-up deliveries any more. The problem lasted",
     );
+
+    let text = end["text"].as_str().expect("a text");
+    assert_has(text, &["Of 32 events from", ": 1 delivered, 31 recovered."]);
+    let report = ctl(
+        &relay,
+        code(text, "hooksctl report").trim_start_matches("hooksctl "),
+    )
+    .await;
+    assert_has(&report.stdout, &["shop 32 1 31 0 0"]);
 }
 
 #[tokio::test]

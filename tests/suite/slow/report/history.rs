@@ -1,9 +1,9 @@
 //! What a report says when records have expired, or are older than the books.
 
 use crate::support::pages::assert_has;
+use crate::support::push_relay;
 use crate::support::report::{SHOP, ctl, run, send, shop, until_outcomes};
 use crate::support::run_maintenance::{maintain, run_job};
-use crate::support::push_relay;
 use hooks_testkit::relay::Relay;
 use serde_json::json;
 
@@ -20,7 +20,12 @@ async fn purged_delivery_does_not_pass_for_a_filtered_event() {
     let relay = push_relay(&format!("{SHOP}\n    retention: forever")).await;
     relay.add_subscription("shop", "large", &LARGE).await;
     send_amounts(&relay, &[5, 5000, 5, 5000]).await;
-    until_outcomes(&relay, "large", "filtered_out delivered filtered_out delivered").await;
+    until_outcomes(
+        &relay,
+        "large",
+        "filtered_out delivered filtered_out delivered",
+    )
+    .await;
 
     let age = "update deliveries set created_at = now() - interval '40 days',
         completed_at = now() - interval '40 days' where sequence = 2";
@@ -66,9 +71,10 @@ async fn released_backlog_is_unknown_while_another_subscription_keeps_its_events
 
 #[tokio::test]
 async fn report_says_when_retention_has_cut_into_its_period() {
-    for (retention, age, inside, outside) in
-        [("30d", "40 days", "41d", "38d"), ("1h", "2 hours", "3h", "100m")]
-    {
+    for (retention, age, inside, outside) in [
+        ("30d", "40 days", "41d", "38d"),
+        ("1h", "2 hours", "3h", "100m"),
+    ] {
         let relay = push_relay(&format!("{SHOP}\n    retention: {retention}")).await;
         relay.add_subscription("shop", "app", &[]).await;
         send_amounts(&relay, &[1]).await;
@@ -80,7 +86,10 @@ async fn report_says_when_retention_has_cut_into_its_period() {
 
         let cut = run(&relay, &format!("report --check --since {inside}")).await;
         assert_eq!(cut.code(), 6, "{cut:?}");
-        assert_has(&cut.stderr, &["Retention has cut into the period", "shop, before"]);
+        assert_has(
+            &cut.stderr,
+            &["Retention has cut into the period", "shop, before"],
+        );
         let list = ctl(&relay, &format!("report --events --since {inside}")).await;
         assert_has(&list.stderr, &["Retention has cut into the period"]);
 
@@ -102,7 +111,9 @@ async fn upgrade_leaves_the_past_unknown_and_records_the_future() {
     ] {
         relay.db.execute(forget, &[]).await;
     }
-    let migrated = relay.try_ctl_on_database(&["migrate", "--take-roles"]).await;
+    let migrated = relay
+        .try_ctl_on_database(&["migrate", "--take-roles"])
+        .await;
     migrated.expect_success();
     send_amounts(&relay, &[5]).await;
 

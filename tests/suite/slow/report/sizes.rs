@@ -46,17 +46,30 @@ async fn every_event_is_counted_and_listed_once_across_batches() {
     let relay = backlog().await;
 
     let table = ctl(&relay, "report").await.stdout;
-    assert_has(&table, &["door 6,000 shop 6,000", "two shop 6,000 0 0 5,994 0 6 0"]);
-    let days = ctl(&relay, "report --by day,subscription --csv").await.stdout;
+    assert_has(
+        &table,
+        &["door 6,000 shop 6,000", "two shop 6,000 0 0 5,994 0 6 0"],
+    );
+    let days = ctl(&relay, "report --by day,subscription --csv")
+        .await
+        .stdout;
     assert_eq!(column(&days, "received"), ["2000"; 9]);
     let found = totals(&relay, "shop n>1500 n<=4500").await;
-    assert_eq!(found["sources"][0]["subscriptions"][1]["total"]["outcomes"]["cancelled"], 3);
+    assert_eq!(
+        found["sources"][0]["subscriptions"][1]["total"]["outcomes"]["cancelled"],
+        3
+    );
 
     let csv = ctl(&relay, "report --field n --csv").await.stdout;
     let [events, names, numbers] = ["event", "subscription", "n"].map(|title| column(&csv, title));
     assert_eq!(events.len(), 18_000);
     assert_eq!(BTreeSet::from_iter(events.iter().zip(&names)).len(), 18_000);
-    assert!(events.iter().zip(&numbers).all(|(event, n)| event[5..] == *n));
+    assert!(
+        events
+            .iter()
+            .zip(&numbers)
+            .all(|(event, n)| event[5..] == *n)
+    );
 
     let path = "/api/report?events=true&format=csv&fields=n";
     assert!(relay.get(ADMIN, path).await.text() == csv);
@@ -72,7 +85,11 @@ async fn small_pages_of_rare_rows_miss_none() {
         let page = relay.get(ADMIN, &path).await.json();
         let items = page["items"].as_array().expect("items");
         assert!(items.len() <= 4, "{page}");
-        rows.extend(items.iter().map(|row| row["sequence"].as_i64().expect("a number")));
+        rows.extend(
+            items
+                .iter()
+                .map(|row| row["sequence"].as_i64().expect("a number")),
+        );
         next = page["next"].as_str().map(str::to_owned);
     }
 
@@ -84,7 +101,10 @@ async fn small_pages_of_rare_rows_miss_none() {
 async fn flood_of_types_costs_rows_but_not_the_totals() {
     let relay = shop().await;
     relay.db.append_copies(&NewEvent::of("shop"), 21_000).await;
-    relay.db.execute("update events set event_type = 't' || sequence", &[]).await;
+    relay
+        .db
+        .execute("update events set event_type = 't' || sequence", &[])
+        .await;
 
     let report = totals(&relay, "shop --by type").await;
 
@@ -110,20 +130,32 @@ async fn count_that_outlasts_a_step_is_completed_in_the_same_response() {
     let slow = "alter table subscription_books enable row level security;
         create policy slow on subscription_books
             using ((select pg_sleep(0.5) is not null))";
-    relay.db.client().await.batch_execute(slow).await.expect(slow);
+    relay
+        .db
+        .client()
+        .await
+        .batch_execute(slow)
+        .await
+        .expect(slow);
 
     let response = relay.get(ADMIN, "/api/report").await;
     assert_eq!(response.header("transfer-encoding"), Some("chunked"));
     let shop = &response.json()["sources"][1];
     assert_eq!(shop["received"], 6_000);
-    assert_eq!(shop["subscriptions"][0]["total"]["outcomes"]["waiting"], 6_000);
+    assert_eq!(
+        shop["subscriptions"][0]["total"]["outcomes"]["waiting"],
+        6_000
+    );
 }
 
 #[tokio::test]
 async fn narrow_terminal_loses_only_empty_columns() {
     let relay = backlog().await;
     let hooksctl = relay.hooksctl(ADMIN).without(Program::Ingest);
-    let report = hooksctl.launch(&["report", "-s", "one"]).terminal(80).start();
+    let report = hooksctl
+        .launch(&["report", "-s", "one"])
+        .terminal(80)
+        .start();
     report.wait_exit(TIMEOUT).await;
 
     let expected = "Subscription Received Waiting Cancelled Delay p50 p95 one 6,000 5,994 6";

@@ -196,7 +196,13 @@ async fn print_totals(
 /// Whether the report shows that nothing is left to do. Without a start, its period is that of the
 /// stored events, into which retention cannot cut.
 fn is_settled(report: &Report) -> bool {
-    let has_deleted = report.sources.iter().any(|one| one.deleted_before.is_some());
+    let has_deleted = report
+        .sources
+        .iter()
+        .any(|one| one.deleted_before.is_some());
     let is_whole = report.from.is_none() || !has_deleted;
-    is_whole && report.subscriptions().all(|(_, one)| one.total.unsettled() == 0)
+    is_whole
+        && report
+            .subscriptions()
+            .all(|(_, one)| one.total.unsettled() == 0)
 }

@@ -79,7 +79,10 @@ fn print_unsettled(subscription: &SubscriptionReport, query: &ReportQuery) {
         };
         match advice {
             Some((verb, command)) => {
-                note(&labelled_command(&format!("{sentence} {verb} {them}"), &command));
+                note(&labelled_command(
+                    &format!("{sentence} {verb} {them}"),
+                    &command,
+                ));
             }
             None => note(&sentence),
         }

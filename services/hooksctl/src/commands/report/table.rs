@@ -49,7 +49,11 @@ fn print_balances(report: &Report, is_one_subscription: bool) -> Result<()> {
     let totals = (report.subscriptions()).map(|(source, one)| one.total_line(source));
     let lines = arrange(groups, totals, &labels);
 
-    let occurs = |outcome| report.subscriptions().any(|(_, one)| one.total.count(outcome) > 0);
+    let occurs = |outcome| {
+        report
+            .subscriptions()
+            .any(|(_, one)| one.total.count(outcome) > 0)
+    };
     let mut outcomes = Vec::from(EventOutcome::ALL);
     outcomes.retain(|&outcome| outcome.is_usual() || occurs(outcome));
 
@@ -81,7 +85,11 @@ fn balance_table(
 ) -> (Table, Vec<Vec<String>>) {
     let mut columns = label_columns(labels);
     columns.push(Column::right("Received"));
-    columns.extend(outcomes.iter().map(|outcome| Column::right(outcome.title())));
+    columns.extend(
+        outcomes
+            .iter()
+            .map(|outcome| Column::right(outcome.title())),
+    );
     columns.extend([Column::right("Delay p50"), Column::right("p95").at_least(6)]);
 
     let rows = lines.iter().map(|line| {
@@ -103,17 +111,21 @@ fn label_columns(labels: &[Grouping]) -> Vec<Column> {
 fn leading_cells(line: &Line<'_>, labels: &[Grouping]) -> Vec<String> {
     let first_split = labels.iter().find(|label| label.splits_events());
 
-    let cells = labels.iter().map(|label| match (line.label(*label), line.group) {
-        (Some(text), _) => printable(text),
-        (None, Some(_)) => "(no type)".to_owned(),
-        (None, None) if Some(label) == first_split => "Total".to_owned(),
-        (None, None) => String::new(),
-    });
+    let cells = labels
+        .iter()
+        .map(|label| match (line.label(*label), line.group) {
+            (Some(text), _) => printable(text),
+            (None, Some(_)) => "(no type)".to_owned(),
+            (None, None) if Some(label) == first_split => "Total".to_owned(),
+            (None, None) => String::new(),
+        });
     cells.chain([grouped(line.received)]).collect()
 }
 
 fn balance_cells(balance: &Balance, outcomes: &[EventOutcome]) -> Vec<String> {
-    let counts = outcomes.iter().map(|&outcome| grouped(balance.count(outcome)));
+    let counts = outcomes
+        .iter()
+        .map(|&outcome| grouped(balance.count(outcome)));
     let delays = [balance.delay_p50_seconds, balance.delay_p95_seconds];
     counts.chain(delays.map(delay)).collect()
 }

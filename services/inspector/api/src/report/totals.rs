@@ -110,7 +110,10 @@ impl Balance {
 
     /// The number of events that have not arrived although they should, or may not have.
     pub fn unsettled(&self) -> i64 {
-        EventOutcome::UNSETTLED.map(|one| self.count(one)).iter().sum()
+        EventOutcome::UNSETTLED
+            .map(|one| self.count(one))
+            .iter()
+            .sum()
     }
 
     /// The numbers that are not 0, in words: `504 delivered, 6 given up`.
@@ -213,7 +216,11 @@ impl Report {
     /// A source has rows of its own only if it has no subscription.
     pub fn to_csv(&self) -> Vec<u8> {
         let mut lines = Vec::new();
-        for source in self.sources.iter().filter(|one| one.subscriptions.is_empty()) {
+        for source in self
+            .sources
+            .iter()
+            .filter(|one| one.subscriptions.is_empty())
+        {
             lines.extend(source.group_lines());
             lines.extend((!self.has_groups()).then(|| source.total_line()));
         }
@@ -270,15 +277,19 @@ impl Line<'_> {
             balance.and_then(|balance| balance.delay_p95_seconds),
         ];
         let delays = delays.map(|seconds| Some(seconds?.to_string()));
-        cells.extend(counts.into_iter().chain(delays).map(Option::unwrap_or_default));
+        cells.extend(
+            counts
+                .into_iter()
+                .chain(delays)
+                .map(Option::unwrap_or_default),
+        );
         cells
     }
 }
 
 impl Group {
     /// How [`Self::hour`] is written. `--since` takes the same form.
-    pub const HOUR_FORMAT: &[time::format_description::BorrowedFormatItem<'static>] =
-        time::macros::format_description!(
-            "[year]-[month]-[day] [hour]:[minute] [offset_hour sign:mandatory]:[offset_minute]"
-        );
+    pub const HOUR_FORMAT: &[time::format_description::BorrowedFormatItem<'static>] = time::macros::format_description!(
+        "[year]-[month]-[day] [hour]:[minute] [offset_hour sign:mandatory]:[offset_minute]"
+    );
 }

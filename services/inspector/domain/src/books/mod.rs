@@ -54,11 +54,16 @@ pub async fn entries(
         let runs = events.chunk_by(|(_, one), (_, next)| one.sequence + 1 == next.sequence);
         let runs = runs.map(|run| run[0].1.sequence..=run[run.len() - 1].1.sequence);
         request.add(subscriptions, runs);
-        columns.extend(subscriptions.iter().enumerate().map(|(place, subscription)| Column {
-            subscription,
-            place,
-            events,
-        }));
+        columns.extend(
+            subscriptions
+                .iter()
+                .enumerate()
+                .map(|(place, subscription)| Column {
+                    subscription,
+                    place,
+                    events,
+                }),
+        );
     }
 
     if !columns.is_empty() {
@@ -75,7 +80,10 @@ fn by_source(events: &[EventRow]) -> BTreeMap<&str, Vec<IndexedEvent>> {
             received_at: event.received_at,
             is_erased: event.erased_at.is_some(),
         };
-        by_source.entry(&event.source).or_default().push((index, facts));
+        by_source
+            .entry(&event.source)
+            .or_default()
+            .push((index, facts));
     }
 
     for events in by_source.values_mut() {

@@ -202,7 +202,8 @@ mod tests {
             (90, FilteredOut, Erased),
             (91, Waiting, Erased),
         ] {
-            let outcomes = [false, true].map(|is_erased| account().outcome(event(sequence, is_erased)));
+            let outcomes =
+                [false, true].map(|is_erased| account().outcome(event(sequence, is_erased)));
             assert_eq!(outcomes, [stored, erased], "{sequence}");
         }
     }
@@ -223,11 +224,39 @@ mod tests {
         use DeliveryState as State;
 
         for (state, succeeded, failed, unsent, outcome, failure) in [
-            (State::Delivered, Some(5), Some(2), None, Recovered, Some("500")),
-            (State::Delivered, Some(5), None, Some(2), Recovered, Some(NOT_SENT)),
-            (State::Delivered, Some(5), Some(3), Some(2), Recovered, Some(NOT_SENT)),
+            (
+                State::Delivered,
+                Some(5),
+                Some(2),
+                None,
+                Recovered,
+                Some("500"),
+            ),
+            (
+                State::Delivered,
+                Some(5),
+                None,
+                Some(2),
+                Recovered,
+                Some(NOT_SENT),
+            ),
+            (
+                State::Delivered,
+                Some(5),
+                Some(3),
+                Some(2),
+                Recovered,
+                Some(NOT_SENT),
+            ),
             (State::Failed, Some(5), Some(8), Some(9), Delivered, None),
-            (State::Pending, Some(5), Some(2), Some(9), Recovered, Some("500")),
+            (
+                State::Pending,
+                Some(5),
+                Some(2),
+                Some(9),
+                Recovered,
+                Some("500"),
+            ),
             (State::Cancelled, Some(5), None, None, Delivered, None),
             (State::Pending, None, Some(2), None, Waiting, Some("500")),
             (State::Failed, None, Some(2), None, GivenUp, Some("500")),

@@ -75,6 +75,9 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
         -- event from before the outage, which is still being retried.
         when incident.kind = 'failing' and subscription.outage_ended_at > incident.announced_at
             then subscription.outage_ended_at
+        -- A retry sends the newest given-up delivery last.
+        when incident.kind = 'failed_deliveries' and delivery.state = 'delivered'
+            then delivery.completed_at
         when incident.kind = 'rejecting' then (
             select last_at
             from hooks_relay.source_rejections

@@ -30,6 +30,15 @@ hooks_postgres::statements! {
          from taken
          where (select next_at from hooks_relay.alert_evaluation) > now() - interval '1 minute'";
 
+    /// When the oldest event was received that a subscription tried around a time, from the
+    /// narrowest bar of its plots that is left (ADR 41).
+    OLDEST_TRIED_EVENT =
+        "select first_received_at from hooks_relay.attempt_totals
+         where source = $source and subscription_id = $subscription_id
+             and starts_at <= $at and starts_at + make_interval(mins => minutes) > $at
+         order by minutes
+         limit 1";
+
     RECORD_EVALUATION =
         "select hooks_relay.record_evaluation($version, $started_at, $reports, $counts, $public_url)
              as reported";
@@ -48,6 +57,21 @@ pub struct EvaluationStatus {
 
 pub(crate) async fn status(db: &Connection) -> Result<EvaluationStatus, StoreError> {
     Ok(db.one(query!(EVALUATION_STATUS)).await?)
+}
+
+/// When the oldest event was received that a subscription tried at about this time.
+pub(crate) async fn oldest_tried_event(
+    db: &Connection,
+    source: &str,
+    subscription_id: &str,
+    at: OffsetDateTime,
+) -> Result<Option<OffsetDateTime>, StoreError> {
+    let query = query!(OLDEST_TRIED_EVENT {
+        source,
+        subscription_id,
+        at
+    });
+    Ok(db.find_value(query).await?)
 }
 
 /// The right to run one evaluation.

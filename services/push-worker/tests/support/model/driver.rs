@@ -146,7 +146,9 @@ impl Driver {
         let entries = books::entries(&self.setup, &subscriptions, &events).await;
 
         let entries = entries.expect("entries").into_iter().flatten();
-        entries.map(|entry| (entry.outcome, entry.attempts)).collect()
+        entries
+            .map(|entry| (entry.outcome, entry.attempts))
+            .collect()
     }
 
     async fn rows(&self) -> Vec<Row> {

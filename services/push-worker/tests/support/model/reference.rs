@@ -361,10 +361,13 @@ impl Reference {
     /// A report has said this about each event: its outcome, and its number of attempts.
     pub fn check_report(&self, reported: &[(EventOutcome, i32)]) -> Checked {
         assert_eq!(reported.len(), self.events.len());
-        self.events.iter().enumerate().try_for_each(|(index, event)| {
-            let expected = event.requests.entry(event.state, event.is_erased);
-            self.require(Promise::BooksBalance, index, reported[index] == expected)
-        })
+        self.events
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, event)| {
+                let expected = event.requests.entry(event.state, event.is_erased);
+                self.require(Promise::BooksBalance, index, reported[index] == expected)
+            })
     }
 
     pub fn lose_lease(&mut self, index: usize, token: Uuid) {

@@ -69,9 +69,14 @@ fn describe(report: &Report) -> Value {
     // If the list is cut, what needs attention must remain.
     let mut subscriptions = Vec::from_iter(report.subscriptions());
     subscriptions.sort_by_key(|(_, one)| one.total.unsettled() == 0);
-    let totals = subscriptions.iter().map(|(source, one)| one.total_line(source));
+    let totals = subscriptions
+        .iter()
+        .map(|(source, one)| one.total_line(source));
 
-    let alone = report.sources.iter().filter(|one| one.subscriptions.is_empty());
+    let alone = report
+        .sources
+        .iter()
+        .filter(|one| one.subscriptions.is_empty());
     let groups = (subscriptions.iter())
         .flat_map(|(source, one)| one.group_lines(source))
         .chain(alone.flat_map(|source| source.group_lines()));
