@@ -262,6 +262,11 @@ fn when_found<'a>(
         incident.delivery_id = Some(id.clone());
     }
 
+    // Retries have jitter, so the delivery that failed first may not be given up first.
+    if let (ProblemKind::FailedDeliveries, Some(since)) = (problem.kind, problem.since) {
+        incident.since = incident.since.min(since);
+    }
+
     let is_due = if incident.opened_at.is_some() {
         matches!(alerting, Alerting::After(_)) && problem.severity < incident.severity
     } else {

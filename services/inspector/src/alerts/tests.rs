@@ -266,6 +266,19 @@ fn given_up_deliveries_are_announced_again_when_they_have_tripled() {
 }
 
 #[test]
+fn given_up_deliveries_begin_with_the_earliest_failure_of_any() {
+    let mut chat = Chat::default();
+    let mut given_up = sized(ProblemKind::FailedDeliveries, 1);
+    let ago = |minutes| Timestamp(OffsetDateTime::UNIX_EPOCH - Duration::minutes(minutes));
+
+    for (first_failure, expected) in [(10, 10), (12, 12), (3, 12)] {
+        given_up[0].problem.since = Some(ago(first_failure));
+        chat.during(1, &given_up);
+        assert_eq!(chat.incidents[0].since, ago(expected));
+    }
+}
+
+#[test]
 fn given_up_deliveries_end_once_when_a_tenth_remains() {
     let mut chat = Chat::default();
     let given_up = |size, remainder| {
