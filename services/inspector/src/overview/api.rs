@@ -4,8 +4,8 @@ use crate::event_log::store::events::subscription_choice;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, RequestContext};
-use crate::problems::Problems;
 use crate::problems::store::rejections;
+use crate::push::problem_errors::problems_with_errors;
 use crate::sources::series::{self, Aggregate, EVENT_COUNT, TOTAL};
 use crate::sources::store::samples;
 use crate::sources::{self};
@@ -121,6 +121,6 @@ pub(crate) async fn problems(
         return Err(Error::invalid("source: no source has this name"));
     }
 
-    let problems = Problems::read_with_errors(&context, &sources, &query).await?;
+    let problems = problems_with_errors(&context, &sources, &query).await?;
     Ok(Json(problems.all.into()))
 }

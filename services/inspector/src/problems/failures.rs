@@ -1,7 +1,7 @@
 //! The rules for deliveries that fail: an outage of the receiver, retries of some deliveries, and
 //! given-up deliveries. The three alert at different times, but are described in the same way.
 //!
-//! These rules never read a handler's response. `Problems::read_with_errors` adds the handler's
+//! These rules never read a handler's response. `push::problem_errors` adds the handler's
 //! errors afterwards, if the caller asks for them.
 
 use super::draft::{Draft, duration_text};

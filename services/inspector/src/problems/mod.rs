@@ -20,18 +20,15 @@ pub use subscription::BRIEF_FAILURE;
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use crate::push::failure_groups::FailureGroups;
 use crate::state::AppState;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::audit::AuditAction;
-use hooks_inspector_api::problems::{
-    MAX_WITH_ERRORS, Problem, ProblemKind, ProblemQuery, Severity, SubjectKind,
-};
+use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery, Severity, SubjectKind};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_inspector_domain::store::audit::{self, AuditEntry};
 use hooks_inspector_domain::store::restore;
 use hooks_inspector_domain::store::store_problems::store_problems;
-use hooks_postgres::{Connection, in_one_snapshot, transaction};
+use hooks_postgres::{Connection, transaction};
 use missing::RejectionPeriod;
 use relay::RelayFacts;
 use serde_json::json;
@@ -68,47 +65,8 @@ impl Problems {
         Self::read_on(context, &db, sources, query).await
     }
 
-    /// Like [`Self::read`], and adds the most frequent errors to the most urgent problems, as the
-    /// caller may see them. Both are counted in one snapshot, so that their numbers add up.
-    pub async fn read_with_errors(
-        context: &RequestContext,
-        sources: &[Source],
-        query: &ProblemQuery,
-    ) -> Result<Self, Error> {
-        let db = context.connection().await?;
-        let (mut problems, all_groups) = in_one_snapshot(&db, async {
-            let mut problems = Self::read_on(context, &db, sources, Some(query)).await?;
-            let mut all_groups = Vec::new();
-            for (id, _) in problems.quoting_errors() {
-                all_groups.push(FailureGroups::read(&db, &id).await?);
-            }
-            Ok::<_, Error>((problems, all_groups))
-        })
-        .await?;
-
-        for ((_, problem), groups) in problems.quoting_errors().zip(all_groups) {
-            problem.errors = groups.into_frequent_errors(context, &db).await?;
-        }
-        Ok(problems)
-    }
-
-    /// Like [`Self::read_one`], and groups the subscription's failures in the same snapshot.
-    pub async fn read_with_failures(
-        context: &RequestContext,
-        id: &SubscriptionId,
-    ) -> Result<(Self, FailureGroups), Error> {
-        let db = context.connection().await?;
-        let (problems, mut groups) = in_one_snapshot(&db, async {
-            let problems = Self::read_on(context, &db, &[], Some(&query_for(id))).await?;
-            Ok::<_, Error>((problems, FailureGroups::read(&db, id).await?))
-        })
-        .await?;
-
-        groups.read_examples(context, &db).await?;
-        Ok((problems, groups))
-    }
-
-    async fn read_on(
+    /// Like [`Self::read`], on a connection of the caller.
+    pub async fn read_on(
         context: &RequestContext,
         db: &Connection,
         sources: &[Source],
@@ -144,15 +102,6 @@ impl Problems {
         Self::read(context, &[], Some(&query_for(id))).await
     }
 
-    /// The problems that list their errors, each with its subscription.
-    fn quoting_errors(&mut self) -> impl Iterator<Item = (SubscriptionId, &mut Problem)> {
-        self.all
-            .iter_mut()
-            .filter(|problem| problem.is_about_failures())
-            .take(MAX_WITH_ERRORS)
-            .filter_map(|problem| Some((problem.subject.subscription_id.clone()?, problem)))
-    }
-
     pub fn of_relay(&self) -> impl Iterator<Item = &Problem> {
         self.all
             .iter()
@@ -173,7 +122,8 @@ impl Problems {
     }
 }
 
-fn query_for(id: &SubscriptionId) -> ProblemQuery {
+/// Selects one subscription.
+pub fn query_for(id: &SubscriptionId) -> ProblemQuery {
     ProblemQuery {
         source: None,
         subscription: Some(id.clone()),

@@ -7,6 +7,7 @@ mod error;
 pub mod failure_groups;
 pub mod filter;
 pub mod ordering;
+pub mod problem_errors;
 pub mod rights;
 pub mod script_preview;
 pub mod status;

@@ -10,6 +10,7 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::overview::api;
 use crate::problems::{Problems, unreadable};
+use crate::push::problem_errors::problems_with_errors;
 use crate::sources;
 use crate::sources::api::sources::{count_received, visible};
 use crate::ui::confirm::Confirmation;
@@ -104,7 +105,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         ));
     }
 
-    let problems = Problems::read_with_errors(&context, &sources, &ProblemQuery::default()).await?;
+    let problems = problems_with_errors(&context, &sources, &ProblemQuery::default()).await?;
     let visit = FirstVisit::read(&context, &sources).await?;
     if let Some(visit) = &visit
         && visit.provider().is_none()

@@ -8,6 +8,7 @@ use crate::problems::Problems;
 use crate::problems::store::SubscriptionFacts;
 use crate::push;
 use crate::push::failure_groups::FailureGroups;
+use crate::push::problem_errors::problems_with_failures;
 use crate::push::store::status::Activity;
 use crate::ui::confirm;
 use crate::ui::icons::{icon, styled_icon};
@@ -53,7 +54,7 @@ impl StatusPanel {
         context: &RequestContext,
         subscription: &Subscription,
     ) -> Result<Self, Error> {
-        let (problems, groups) = Problems::read_with_failures(context, &subscription.id).await?;
+        let (problems, groups) = problems_with_failures(context, &subscription.id).await?;
 
         let db = context.connection().await?;
         let mut statuses =
