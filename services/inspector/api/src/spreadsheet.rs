@@ -51,7 +51,9 @@ pub fn cell(text: &str) -> String {
     if may_become_number(text) {
         return format!("'{text}");
     }
-    without_formulas(text).into_owned()
+    // Some readers stop at a NUL, and a terminal would obey an escape.
+    let is_unsafe = |c: char| c.is_control() && !SEPARATORS.contains(&c);
+    without_formulas(text).replace(is_unsafe, "\u{fffd}")
 }
 
 /// Puts an apostrophe wherever a formula could begin.
@@ -103,6 +105,11 @@ fn may_become_number(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn control_characters_are_replaced_except_tabs_and_line_breaks() {
+        assert_eq!(cell("a\0b\x1b[2J\tc\n"), "a\u{fffd}b\u{fffd}[2J\tc\n");
+    }
 
     #[test]
     fn ordinary_texts_and_amounts_stay_as_they_are() {

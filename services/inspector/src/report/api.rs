@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures_util::future::ready;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use hooks_core::Timestamp;
+use hooks_input::duration;
 use hooks_input::moment::Zone;
 use hooks_inspector_api::events::SearchQuery;
 use hooks_inspector_api::push::StateFilter;
@@ -75,7 +76,9 @@ pub(crate) async fn show(
 
     let outcomes = CommaList::values(query.outcome.as_ref()).to_vec();
     let fields = CommaList::values(query.fields.as_ref()).to_vec();
-    let listing = Listing::new(scope, Order::OldestFirst, outcomes);
+    let late = query.late.as_deref().map(duration::parse).transpose();
+    let late = late.map_err(|error| error.within("late"))?;
+    let listing = Listing::new(scope, Order::OldestFirst, outcomes).with_late(late);
     let listing = listing.with_fields(&context, &fields)?;
 
     let response = match format {
@@ -100,6 +103,8 @@ fn check_combination(query: &ReportQuery) -> Result<(), Error> {
         ("by", "is only for the totals, and not for `events`")
     } else if !lists_events && query.outcome.is_some() {
         ("outcome", "needs `events`")
+    } else if !lists_events && query.late.is_some() {
+        ("late", "needs `events`")
     } else if !lists_events && query.fields.is_some() {
         ("fields", "needs `events`")
     } else if !has_pages && query.limit.is_some() {

@@ -13,7 +13,7 @@ use hooks_inspector_domain::books::Entry;
 use hooks_server::body_memory;
 use hooks_subscribe_api::Order;
 use std::collections::{BTreeMap, HashMap};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// A page ends once its fields have this many bytes, because every subscription's row repeats them.
 const MAX_FIELD_BYTES: usize = 8 << 20;
@@ -27,6 +27,8 @@ pub struct Listing {
     order: Order,
     /// Empty means all.
     outcomes: Vec<EventOutcome>,
+    /// If set, only the events that have not arrived within this time are listed.
+    late: Option<Duration>,
     fields: BodyFields,
 }
 
@@ -62,8 +64,13 @@ impl Listing {
             scope,
             order,
             outcomes,
+            late: None,
             fields: BodyFields::default(),
         }
+    }
+
+    pub fn with_late(self, late: Option<Duration>) -> Self {
+        Self { late, ..self }
     }
 
     /// Adds columns from the body. Fails unless the caller may read the bodies of all sources.
@@ -133,6 +140,12 @@ impl Listing {
         }
     }
 
+    fn is_wanted(&self, event: &EventRow, entry: &Entry) -> bool {
+        let is_late = |limit| entry.is_late(event.received_at + limit);
+        (self.outcomes.is_empty() || self.outcomes.contains(&entry.outcome))
+            && self.late.is_none_or(is_late)
+    }
+
     fn rows_of(&self, event: &EventRow, entries: Vec<Entry>) -> Vec<ReportedEvent> {
         let of_event = || ReportedEvent {
             source: event.source.clone(),
@@ -147,14 +160,13 @@ impl Listing {
             first_failure: None,
             fields: BTreeMap::new(),
         };
-        if entries.is_empty() && self.outcomes.is_empty() {
+        if entries.is_empty() && self.outcomes.is_empty() && self.late.is_none() {
             return vec![of_event()];
         }
 
         let subscriptions = self.scope.subscriptions_of(&event.source);
-        let is_wanted = |outcome| self.outcomes.is_empty() || self.outcomes.contains(&outcome);
         (subscriptions.iter().zip(entries))
-            .filter(|(_, entry)| is_wanted(entry.outcome))
+            .filter(|(_, entry)| self.is_wanted(event, entry))
             .map(|(subscription, entry)| ReportedEvent {
                 subscription: Some(subscription.name.clone()),
                 outcome: Some(entry.outcome),

@@ -99,6 +99,10 @@ async fn counts_from_samples_and_totals_are_marked_as_estimates() {
     let query = format!("state=delivered&subscription={shop}&last=1h");
     let text = text_of(&app, &ada, &query).await;
     assert_order(&text, &["Delivered 50+", "50 of 50+"]);
+
+    // The attempts of a period that has ended need not be those of its events.
+    let text = text_of(&app, &ada, &format!("{query}&until=2100-01-01T00:00:00Z")).await;
+    assert_order(&text, &["Delivered Cancelled", "deliveries failed attempts"]);
 }
 
 #[tokio::test]

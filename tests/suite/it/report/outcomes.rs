@@ -7,6 +7,7 @@ use crate::support::report::{
 };
 use crate::support::store_event;
 use hooks_testkit::receiver::Script;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
 #[tokio::test]
@@ -23,6 +24,9 @@ async fn suggested_retry_settles_the_books_and_the_affected_stay_listed() {
             "Total 4 1 0 0 2 0 1",
         ],
     );
+
+    let late = ctl(&relay, "report -s billing --late 1h --csv").await.stdout;
+    assert_eq!(column(&late, "outcome"), ["given_up", "given_up"]);
 
     let advice = report.stderr.trim_end().to_owned() + " --yes";
     follow(
@@ -45,6 +49,39 @@ async fn suggested_retry_settles_the_books_and_the_affected_stay_listed() {
     assert_eq!(column(&csv, "event"), ["shop/2", "shop/3"]);
     assert_eq!(column(&csv, "attempts"), ["2", "2"]);
     assert_eq!(column(&csv, "first_failure"), ["410", "410"]);
+}
+
+#[tokio::test]
+async fn late_events_include_those_that_only_waited_behind_a_failure() {
+    let relay = shop().await;
+    let options = ["--ordered", "--retry", "1h", "--where", "n>0"];
+    relay.add_subscription("shop", "app", &options).await;
+    let late = async |limit: &str| {
+        let csv = ctl(&relay, &format!("report -s app --late {limit} --csv")).await;
+        column(&csv.stdout, "event")
+    };
+
+    relay.receiver.respond("/app", Script::status(500));
+    for n in [1, 2, 0] {
+        send(&relay, json!({"n": n})).await;
+    }
+    until(TIMEOUT, "a failure", async || {
+        let csv = ctl(&relay, "report --events --csv").await.stdout;
+        (column(&csv, "first_failure")[0] == "500").then_some(()).ok_or(csv)
+    })
+    .await;
+    until(TIMEOUT, "two late events", async || {
+        let events = late("2s").await;
+        (events.len() >= 2).then_some(()).ok_or(format!("{events:?}"))
+    })
+    .await;
+    assert!(late("1h").await.is_empty());
+
+    relay.receiver.respond("/app", Script::status(200));
+    ctl(&relay, "deliveries retry -s app --yes").await;
+    until_outcomes(&relay, "app", "recovered delivered filtered_out").await;
+    assert_eq!(late("2s").await, ["shop/1", "shop/2"]);
+    assert!(late("1h").await.is_empty());
 }
 
 #[tokio::test]
@@ -104,7 +141,12 @@ async fn events_without_a_delivery_are_told_apart() {
     expected = expected.replace("unreadable", "cancelled waiting erased");
     until_outcomes(&relay, "large", &expected).await;
 
-    ctl(&relay, "deliveries cancel -s large --yes").await;
+    // For a few seconds, a subscription with a filter is taken to have caught up.
+    until(TIMEOUT, "a backlog to cancel", async || {
+        let output = run(&relay, "deliveries cancel -s large --yes").await;
+        (output.code() == 0).then_some(()).ok_or(output.stderr)
+    })
+    .await;
     until_outcomes(&relay, "large", &expected.replace("waiting", "cancelled")).await;
     ctl(&relay, "report --check").await;
 }

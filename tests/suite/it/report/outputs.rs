@@ -148,6 +148,8 @@ async fn mistakes_are_errors_and_not_empty_reports() {
         ("--by week", 2, "hour"),
         ("--by day,type,source", 2, "one or two"),
         ("--by day --events", 2, "cannot be used with"),
+        ("app", 3, "put -s before it"),
+        ("--late 5", 2, "a unit"),
         ("--outcome lost", 2, "given-up"),
         ("--csv --json", 2, "only one of"),
         ("--containing a", 2, "--search"),
@@ -159,6 +161,8 @@ async fn mistakes_are_errors_and_not_empty_reports() {
 
     for query in [
         "outcome=waiting",
+        "late=5s",
+        "events=true&late=soon",
         "limit=5",
         "zone=Mars",
         "events=true&by=day",

@@ -62,7 +62,7 @@ impl Printer {
 
         // Titles live as long as the program.
         let titles = fields.iter().map(|name| &*printable(name).leak());
-        let mut columns = vec![Column::left("Event")];
+        let mut columns = vec![Column::left("Event").never_cut_below(32)];
         columns.extend(titles.map(Column::left));
         columns.extend(shows_subscription.then_some(Column::left("Subscription")));
         columns.extend([

@@ -5,16 +5,19 @@ mod remarks;
 mod table;
 
 use crate::args::Global;
-use crate::args::period::{Period, PeriodBounds};
+use crate::args::period::{Period, PeriodBounds, parse_time};
 use crate::args::search::SearchArgs;
 use crate::client::Inspector;
-use crate::error::{CommandError, Exit};
+use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::fields::json_line;
 use crate::output::{Screen, raw, warn_of_redirection};
 use anyhow::Result;
-use hooks_core::FieldError;
+use hooks_core::timing::timestamp;
+use hooks_core::{FieldError, Timestamp};
+use hooks_input::duration;
 use hooks_input::moment::Zone;
 use hooks_inspector_api::report::{CommaList, EventOutcome, Grouping, Report, ReportQuery};
+use std::time::Duration;
 
 /// Count what has become of every event
 ///
@@ -23,14 +26,14 @@ use hooks_inspector_api::report::{CommaList, EventOutcome, Grouping, Report, Rep
 /// accepting an event to its first success. Without a subscription, the command counts each
 /// source's events, and shows the balance of each subscription.
 ///
-/// To get the customers whom an outage has affected into a spreadsheet:
+/// This writes the customers whom an outage has affected as a spreadsheet:
 ///
-///   hooksctl report -s billing --since 2h --outcome recovered,waiting,given-up \
-///       --field data.object.customer --csv > affected.csv
+/// `hooksctl report -s billing --since 2h --late 5s --field data.object.customer --csv`
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 #[command(
+    mut_arg("since", |option| option.value_parser(parse_start)),
     mut_arg("containing", |option| option.hide(true)),
     mut_arg("include_partial", |option| option.hide(true))
 )]
@@ -56,14 +59,14 @@ pub struct Args {
         value_name = "WHAT",
         value_delimiter = ',',
         value_parser = parse_word::<Grouping>,
-        conflicts_with_all = ["events", "outcome", "field"]
+        conflicts_with_all = ["events", "outcome", "late", "field"]
     )]
     by: Vec<Grouping>,
     /// Exit with 6 unless all events are settled
     ///
     /// That is, if an event is waiting, given up, unreadable or unknown, or if retention may have
     /// deleted events from after --since.
-    #[arg(long, conflicts_with_all = ["events", "outcome", "field"])]
+    #[arg(long, conflicts_with_all = ["events", "outcome", "late", "field"])]
     check: bool,
     /// List each event instead of the totals
     ///
@@ -82,6 +85,12 @@ pub struct Args {
         value_parser = parse_word::<EventOutcome>
     )]
     outcome: Vec<EventOutcome>,
+    /// List those that didn't arrive within, say, 5s
+    ///
+    /// Unlike --outcome recovered, this also finds the events that only had to wait behind others.
+    /// It includes all that are given up, cancelled, unreadable or unknown. Implies --events.
+    #[arg(long, value_name = "TIME", value_parser = duration::parse)]
+    late: Option<Duration>,
     /// Add a column from the body, such as data.id
     ///
     /// Up to 20 fields, named as in a filter. Implies --events.
@@ -97,6 +106,13 @@ fn parse_word<T: std::str::FromStr<Err = FieldError>>(text: &str) -> Result<T, S
     let word = text.trim().to_lowercase().replace(['-', ' '], "_");
     let parsed = word.parse::<T>();
     parsed.map_err(|error| error.to_string().replace('_', "-"))
+}
+
+/// Makes an age such as `2h` begin with a whole second, because the suggested commands repeat it.
+fn parse_start(text: &str) -> Result<Timestamp, FieldError> {
+    let is_exact = timestamp::parse(text).is_ok();
+    let Timestamp(at) = parse_time(text)?;
+    Ok(Timestamp(if is_exact { at } else { at.truncate_to_second() }))
 }
 
 /// How the result is printed.
@@ -118,7 +134,7 @@ impl Args {
     }
 
     fn lists_events(&self) -> bool {
-        self.events || !self.outcome.is_empty() || !self.field.is_empty()
+        self.events || !self.outcome.is_empty() || self.late.is_some() || !self.field.is_empty()
     }
 }
 
@@ -147,6 +163,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
         until,
         by,
         outcome: CommaList::of(args.outcome.iter().copied()),
+        late: args.late.map(|late| format!("{}ms", late.as_millis())),
         fields: CommaList::of(args.field.iter().map(|name| name.trim().to_owned())),
         ..ReportQuery::default()
     };
@@ -165,7 +182,16 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     } else {
         print_totals(&inspector, query, format, args.check).await
     };
-    result.map_err(|error| selection.explain(error))
+    let Err(error) = result else { return Ok(()) };
+
+    if let Some(word) = &selection.source
+        && error.is_exit(Exit::NotFound)
+        && inspector.subscription_id(word).await.is_ok()
+    {
+        let message = format!("`{word}` is a subscription, and not a source: put -s before it");
+        return Err(CommandError::not_found(message).into());
+    }
+    Err(selection.explain(error))
 }
 
 async fn print_totals(

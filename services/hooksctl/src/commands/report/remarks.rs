@@ -1,7 +1,7 @@
 //! What follows the totals on standard error: what they leave out, and what is left to do.
 
 use crate::output::{
-    Hint, counted, grouped, hooksctl, labelled_command, note, printable, quoted, zoned_time,
+    Hint, counted, hooksctl, labelled_command, note, printable, quoted, zoned_time,
 };
 use hooks_core::Timestamp;
 use hooks_inspector_api::Role;
@@ -38,7 +38,7 @@ pub fn print(report: &Report, query: &ReportQuery) {
 /// Says of which sources retention may have deleted events of the period, and from before when.
 pub fn print_retention(marks: Vec<(&str, Timestamp)>) {
     if !marks.is_empty() {
-        note("\nRetention has cut into the period. Deleted events are left out, and were from");
+        note("\nRetention has cut into the period, so older events of these may be missing:");
     }
     for (source, at) in marks.iter().take(MAX_REMARKS) {
         let (source, at) = (printable(source), zoned_time(at.0));
@@ -66,8 +66,7 @@ fn print_unsettled(subscription: &SubscriptionReport, query: &ReportQuery) {
             EventOutcome::Waiting => format!("{events} {is} still waiting for {name}."),
             EventOutcome::Unreadable => format!("The filter of {name} could not read {events}."),
             _ => format!(
-                "For {} of the events, no record says whether {name} has got {them}.",
-                grouped(count)
+                "For {events}, no record says what {name} did, as after `push.history` has passed."
             ),
         };
 

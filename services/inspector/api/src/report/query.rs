@@ -52,6 +52,9 @@ pub struct ReportQuery {
     /// With `events`, only these outcomes, such as `recovered,given_up`.
     #[param(value_type = Option<String>)]
     pub outcome: Option<CommaList<EventOutcome>>,
+    /// With `events`, only those that have taken longer than this to arrive, such as `5s`, or that
+    /// have not arrived although they should.
+    pub late: Option<String>,
     /// With `events`, up to 20 fields of the body to add, such as `data.object.customer,amount`.
     #[param(value_type = Option<String>)]
     pub fields: Option<CommaList<String>>,

@@ -23,6 +23,17 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// Whether the event was due and has missed this deadline, or may have. One that the
+    /// subscription doesn't want, such as a filtered one, is never late.
+    pub fn is_late(&self, deadline: OffsetDateTime) -> bool {
+        match (self.delivered_at, self.outcome) {
+            (Some(at), _) => at > deadline,
+            (None, EventOutcome::Waiting) => OffsetDateTime::now_utc() > deadline,
+            (None, EventOutcome::Cancelled) => true,
+            (None, outcome) => EventOutcome::UNSETTLED.contains(&outcome),
+        }
+    }
+
     /// An event for which no request is recorded.
     pub(super) fn untried(outcome: EventOutcome) -> Self {
         Self {

@@ -131,12 +131,17 @@ impl Histogram {
     }
 
     /// The number of successful attempts for the chosen subscription, if the bars cover the chosen
-    /// period.
+    /// period, and it has no end.
     pub fn delivered_in_period(&self, view: &ListView<'_>) -> Option<Count> {
-        if !self.covers_period(view) || view.selected_subscription.is_none() {
-            return None;
-        }
-        Some(self.sum(view, |bar| bar.count))
+        let is_about_list = self.covers_period(view) && !self.has_other_events(view);
+        (is_about_list && view.selected_subscription.is_some())
+            .then(|| self.sum(view, |bar| bar.count))
+    }
+
+    /// Whether the bars say little about the listed events. Attempts are counted by when they were
+    /// made, which for the events of a past period can be long after its end.
+    fn has_other_events(&self, view: &ListView<'_>) -> bool {
+        self.unit == BarUnit::Attempts && view.filter.until.is_some()
     }
 
     /// Whether the bars reach back to the start of the chosen period.
@@ -202,9 +207,13 @@ impl Histogram {
         // mistaken for the whole list.
         let is_partial = self.has_older_matches || view.has_period() && !self.covers_period(view);
         let is_about_list = of_list.is_some() || view.filter.until.is_some();
-        let has_count = of_list.is_some() || !(is_partial && is_about_list);
+        let has_count =
+            of_list.is_some() || !(is_partial && is_about_list || self.has_other_events(view));
 
         html! {
+            @if self.has_other_events(view) {
+                span.swatch { "deliveries" } " " span.swatch.failed { "failed attempts" } " "
+            }
             @if has_count { span.swatch { (self.count_text(count)) } " " }
             @if has_count && failed.number > 0 {
                 span.swatch.failed { b { (failed) } " " (noun(failed.number, "failed attempt")) } " "

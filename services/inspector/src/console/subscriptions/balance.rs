@@ -14,7 +14,7 @@ use crate::ui::icons::icon;
 use crate::ui::layout::detail;
 use crate::ui::links::{event_path, with_query};
 use crate::ui::wording::{date_time, grouped, short_time};
-use crate::ui::{fields, period};
+use crate::ui::{fields, period, task};
 use hooks_core::Timestamp;
 use hooks_core::timing::timestamp::check_period;
 use hooks_input::moment::Zone;
@@ -22,6 +22,7 @@ use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::quantity::duration;
 use hooks_inspector_api::report::{Balance, EventOutcome, Report, ReportedEvent};
+use hooks_inspector_api::shell::name_or_id;
 use hooks_subscribe_api::Order;
 use maud::{Markup, html};
 use std::ops::Range;
@@ -67,6 +68,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
         }
         (card.render())
         (events)
+        (command_for_fields(&subscription, &card.requested))
     };
     let name = &subscription.settings.name;
     let path = format!("/subscriptions/{}", subscription.id);
@@ -178,6 +180,7 @@ impl<'a> BalanceCard<'a> {
                 aria-current=[(self.chosen == Some(outcomes)).then_some("true")]
             {
                 b { (grouped(count)) } span { (title) }
+                @if let Some(caption) = outcome.and_then(caption) { small { (caption) } }
             }
         }
     }
@@ -206,6 +209,30 @@ impl<'a> BalanceCard<'a> {
             .replacing("events", Some("true"))
             .replacing("format", Some("csv"));
         with_query("/api/report", query)
+    }
+}
+
+/// Sets a column apart from the number of the same name at the top of the subscription's page.
+fn caption(outcome: EventOutcome) -> Option<&'static str> {
+    match outcome {
+        EventOutcome::Delivered => Some("At the first try"),
+        EventOutcome::Recovered => Some("After a failure"),
+        EventOutcome::Waiting => Some("Or retrying"),
+        _ => None,
+    }
+}
+
+/// Names the command for what the download lacks.
+fn command_for_fields(subscription: &Subscription, period: &Range<OffsetDateTime>) -> Markup {
+    let name = name_or_id(&subscription.settings.name, subscription.id.as_str());
+    let [since, until] = [period.start, period.end].map(|at| Timestamp(at.truncate_to_second()));
+    let command = format!(
+        "hooksctl report -s {name} --since {since} --until {until} --late 5s --field FIELD --csv"
+    );
+
+    html! {
+        p.quiet { "This lists the late events with a field of their bodies, such as the customer:" }
+        (task::command("report-command", &command))
     }
 }
 
