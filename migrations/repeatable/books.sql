@@ -1,5 +1,8 @@
 -- Records why events have no delivery, so that a report never has to guess (ADR 68). Nothing here
 -- runs for an event or an attempt. As triggers, these cover the services of every release.
+--
+-- A full disk must not stop a deletion, so the triggers of deletions then record nothing. The next
+-- purge of a subscription's history makes up for that, because its mark covers all earlier events.
 
 -- The sequences after a cursor.
 create or replace function hooks_relay.sequences_after(cursor bigint)
@@ -89,12 +92,16 @@ begin
     delete from hooks_relay.attempts where delivery_id = any(array(select id from deleted));
 
     -- An event beyond the cursor has yet to get its regular delivery.
-    perform hooks_relay.mark_unrecorded(subscription_id, least(max(sequence), (
-        select cursor from hooks_relay.subscription_cursors cursor_row
-        where cursor_row.subscription_id = deleted.subscription_id)))
-    from deleted
-    where not from_other_source
-    group by subscription_id;
+    begin
+        perform hooks_relay.mark_unrecorded(subscription_id, least(max(sequence), (
+            select cursor from hooks_relay.subscription_cursors cursor_row
+            where cursor_row.subscription_id = deleted.subscription_id)))
+        from deleted
+        where not from_other_source
+        group by subscription_id;
+    exception when disk_full then
+        null;
+    end;
     return null;
 end
 $$;
@@ -109,6 +116,8 @@ execute function hooks_relay.delete_attempts();
 create or replace function hooks_relay.forget_backlog() returns trigger language plpgsql as $$
 begin
     perform hooks_relay.mark_unrecorded(old.subscription_id, old.last_sequence);
+    return null;
+exception when disk_full then
     return null;
 end
 $$;
@@ -136,6 +145,8 @@ begin
                 and delivery.source = deleted.source and delivery.sequence = deleted.sequence
             offset 0)
     on conflict do nothing;
+    return null;
+exception when disk_full then
     return null;
 end
 $$;

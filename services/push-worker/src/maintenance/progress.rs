@@ -17,6 +17,8 @@ pub struct MaintenanceRun<'a> {
     pub connection: &'a Connection,
     pub settings: &'a MaintenanceSettings,
     pub report: MaintenanceReport,
+    /// The sources whose deletions a full disk has kept from being recorded, and how far they went.
+    pub postponed_marks: Vec<(String, OffsetDateTime)>,
     step_began: Instant,
     first_error: Option<Error>,
 }
@@ -27,6 +29,7 @@ impl<'a> MaintenanceRun<'a> {
             connection,
             settings,
             report: MaintenanceReport::default(),
+            postponed_marks: Vec::new(),
             step_began: Instant::now(),
             first_error: None,
         }

@@ -15,6 +15,7 @@ use hooks_postgres::{Connection, FromRow, query};
 use std::collections::HashSet;
 use std::time::Duration;
 use time::OffsetDateTime;
+use tokio_postgres::error::SqlState;
 
 /// How long an empty partition is kept after its day has ended. If it were dropped sooner,
 /// `days_ahead.sql` could have it created again.
@@ -44,7 +45,12 @@ pub async fn apply(run: &mut MaintenanceRun<'_>, expiry: Expiry<'_>) -> Result<(
         .flatten()
         .filter(|day| day.is_closed())
         .collect();
-    purge_days(run, closed_days).await
+    purge_days(run, closed_days).await?;
+
+    for (source, received_before) in std::mem::take(&mut run.postponed_marks) {
+        mark_deleted(run, &source, received_before).await?;
+    }
+    Ok(())
 }
 
 /// Drops a partition, or deletes the events of its `expired` sources.
@@ -169,7 +175,7 @@ async fn purge_days(run: &mut MaintenanceRun<'_>, days: Vec<&SourceDay>) -> Resu
 }
 
 /// Records how far a source's events are deleted, so that a report can say that its period is
-/// incomplete. A failure must not stop the deletion, because the disk may be full.
+/// incomplete. On a full disk, that has to wait until the deletion has made room.
 async fn mark_deleted(
     run: &mut MaintenanceRun<'_>,
     source: &str,
@@ -179,8 +185,13 @@ async fn mark_deleted(
         source,
         received_before
     });
-    let result = run.connection.run(query).await;
-    run.tolerate(source, result)?;
+    match run.connection.run(query).await {
+        Err(error) if error.code() == Some(&SqlState::DISK_FULL) => {
+            run.postponed_marks
+                .push((source.to_owned(), received_before));
+        }
+        result => _ = run.tolerate(source, result)?,
+    }
     Ok(())
 }
 

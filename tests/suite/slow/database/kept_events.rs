@@ -132,6 +132,8 @@ async fn release_asks_and_works_on_a_full_disk() {
         (select count(*) from deliveries where state <> 'cancelled'),
         (select affected from audit where actor = 'maintenance'))";
     relay.db.wait_for(traces, "3 0 3").await;
+    let marks = "select count(*) from retention_marks where source = 'door'";
+    relay.db.wait_for(marks, "1").await;
 }
 
 #[tokio::test]
