@@ -266,7 +266,7 @@ async fn each_kind_of_replay_needs_its_option() {
     let listed = agent.request("tools/list", json!({})).await;
     let tools = listed["result"]["tools"].as_array().expect("tools");
     assert!(
-        tools.len() == 8
+        tools.len() == 9
             && tools
                 .iter()
                 .all(|tool| tool["annotations"]["readOnlyHint"] == true),

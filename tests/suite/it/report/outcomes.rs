@@ -25,7 +25,9 @@ async fn suggested_retry_settles_the_books_and_the_affected_stay_listed() {
         ],
     );
 
-    let late = ctl(&relay, "report -s billing --late 1h --csv").await.stdout;
+    let late = ctl(&relay, "report -s billing --late 1h --csv")
+        .await
+        .stdout;
     assert_eq!(column(&late, "outcome"), ["given_up", "given_up"]);
 
     let advice = report.stderr.trim_end().to_owned() + " --yes";
@@ -67,12 +69,16 @@ async fn late_events_include_those_that_only_waited_behind_a_failure() {
     }
     until(TIMEOUT, "a failure", async || {
         let csv = ctl(&relay, "report --events --csv").await.stdout;
-        (column(&csv, "first_failure")[0] == "500").then_some(()).ok_or(csv)
+        (column(&csv, "first_failure")[0] == "500")
+            .then_some(())
+            .ok_or(csv)
     })
     .await;
     until(TIMEOUT, "two late events", async || {
         let events = late("2s").await;
-        (events.len() >= 2).then_some(()).ok_or(format!("{events:?}"))
+        (events.len() >= 2)
+            .then_some(())
+            .ok_or(format!("{events:?}"))
     })
     .await;
     assert!(late("1h").await.is_empty());

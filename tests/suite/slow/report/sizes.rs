@@ -126,10 +126,10 @@ async fn count_that_outlasts_a_step_is_completed_in_the_same_response() {
         select id, 'shop', 0 from added";
     relay.db.execute(add, &[&Vec::from_iter(names)]).await;
 
-    // Each of the 25 batches now takes half a second, and they run two at a time.
+    // Each of the 13 batches now takes a second, and they run two at a time.
     let slow = "alter table subscription_books enable row level security;
         create policy slow on subscription_books
-            using ((select pg_sleep(0.5) is not null))";
+            using ((select pg_sleep(1) is not null))";
     relay
         .db
         .client()

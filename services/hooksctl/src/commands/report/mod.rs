@@ -112,7 +112,11 @@ fn parse_word<T: std::str::FromStr<Err = FieldError>>(text: &str) -> Result<T, S
 fn parse_start(text: &str) -> Result<Timestamp, FieldError> {
     let is_exact = timestamp::parse(text).is_ok();
     let Timestamp(at) = parse_time(text)?;
-    Ok(Timestamp(if is_exact { at } else { at.truncate_to_second() }))
+    Ok(Timestamp(if is_exact {
+        at
+    } else {
+        at.truncate_to_second()
+    }))
 }
 
 /// How the result is printed.
