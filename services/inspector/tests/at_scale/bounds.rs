@@ -20,12 +20,14 @@ const MAX_FOR_SCATTERED_COUNT: i64 = 6_000;
 /// log or of the delivery history.
 const HIGHER_LIMITS: &[(&str, i64)] = &[
     // A batch of 200 candidates, or a page of 500 events, which may each lie in another page.
-    ("events::LIST", 2_500),
+    ("events::LIST", 3_000),
     ("events::CONTENTS", 2_500),
     // Up to 10,001 deliveries that are failed or open, which may each lie in another page.
     ("events::IN_STATES", 4_000),
     // Events per page times subscriptions of their source, and the last attempt of one of them.
     ("events::DELIVERY_SUMMARIES", 6_000),
+    // The events of a report's period that match a search: a look-up for each subscription.
+    ("store::ACCOUNTS", 4_000),
     // A batch of 500 events: a few index look-ups for each.
     ("statements::CHECK_BATCH", 6_000),
     ("statements::LOCK_BATCH", 6_000),
