@@ -102,10 +102,7 @@ async fn counts_from_samples_and_totals_are_marked_as_estimates() {
 
     // The attempts of a period that has ended need not be those of its events.
     let text = text_of(&app, &ada, &format!("{query}&until=2100-01-01T00:00:00Z")).await;
-    assert_order(
-        &text,
-        &["DeliveredCancelled", "deliveries failed attempts"],
-    );
+    assert_order(&text, &["DeliveredCancelled", "deliveries failed attempts"]);
 }
 
 #[tokio::test]
