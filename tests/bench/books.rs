@@ -39,7 +39,8 @@ const SUBSCRIPTIONS: &str = "
     select 'sub_' || n, 'sub_' || n, 's0', 'https://receiver.example/', '', ''
     from generate_series(0, 9) n;
     insert into subscription_cursors (subscription_id, source, cursor)
-    select id, source, last_sequence from subscriptions join source_heads using (source)";
+    select id, source, last_sequence from subscriptions join source_heads using (source)
+    where source = 's0'";
 /// The subscriptions' deliveries share their pages, as they do when workers keep up. One event in a
 /// hundred has failed once for each.
 const DELIVERIES: &str = "
