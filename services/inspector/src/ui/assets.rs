@@ -119,7 +119,7 @@ impl Asset {
 }
 
 fn short_hash(text: &str) -> String {
-    hex::encode(&Sha256::digest(text)[..8])
+    hex::encode(&Sha256::digest(text)[..6])
 }
 
 /// The name of the scripts' folder, which is the hash of them all. They import each other by

@@ -20,7 +20,7 @@ const MAX_FOR_SCATTERED_COUNT: i64 = 6_000;
 /// log or of the delivery history.
 const HIGHER_LIMITS: &[(&str, i64)] = &[
     // A batch of 200 candidates, or a page of 500 events, which may each lie in another page.
-    ("events::LIST", 3_000),
+    ("events::LIST", 2_500),
     ("events::CONTENTS", 2_500),
     // Up to 10,001 deliveries that are failed or open, which may each lie in another page.
     ("events::IN_STATES", 4_000),

@@ -218,7 +218,7 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
     }
 
     let page = app.get(As::Browser(&ada), "/").await;
-    assert!(page.text().len() < 52_000, "{} bytes", page.text().len());
+    assert!(page.text().len() < 50_500, "{} bytes", page.text().len());
     assert_order(
         &page_text(&page),
         &[
