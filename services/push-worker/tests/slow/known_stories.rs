@@ -46,6 +46,18 @@ async fn bulk_retry_keeps_the_order() {
 }
 
 #[tokio::test]
+async fn request_may_come_before_the_first_step_of_a_bulk_retry() {
+    let retry = Act(RetryAll, vec![Work(0, Accepted)]);
+    play(10, 2, &[FAIL_FOR_GOOD, retry]).await;
+}
+
+#[tokio::test]
+async fn replay_repeats_a_delivery_that_ends_before_its_step() {
+    let replay = Act(Replay(0), vec![Work(0, Accepted)]);
+    play(10, 1, &[FAIL, Wait(5), replay]).await;
+}
+
+#[tokio::test]
 async fn bulk_cancellation_sends_nothing() {
     let cancel = Act(CancelAll, vec![Work(0, Accepted)]);
     play(10, 4, &[FAIL, cancel]).await;

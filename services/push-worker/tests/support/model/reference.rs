@@ -110,6 +110,8 @@ struct Event {
     has_lease: bool,
     is_replay: bool,
     is_erased: bool,
+    /// Whether the running action applies to it.
+    is_named: bool,
     /// Whether the running action must still change it.
     awaits_action: bool,
     requests: Requests,
@@ -135,8 +137,9 @@ pub struct Reference {
     now: Minutes,
     pub is_active: bool,
     action: Option<Action>,
-    /// Whether the running action has cancelled a delivery.
-    has_cancelled: bool,
+    /// Whether the running action has cancelled or retried a delivery. Until then, a request looks
+    /// to the receiver like one that came just before the action.
+    has_begun: bool,
 }
 
 /// Time, events and queues.
@@ -148,7 +151,7 @@ impl Reference {
             now: 0,
             is_active: true,
             action: None,
-            has_cancelled: false,
+            has_begun: false,
         }
     }
 
@@ -168,6 +171,7 @@ impl Reference {
             has_lease: false,
             is_replay: false,
             is_erased: false,
+            is_named: false,
             awaits_action: false,
             requests: Requests::default(),
         });
@@ -294,13 +298,15 @@ impl Reference {
 
         require(Promise::Order, self.is_first(index))?;
         let passes_a_retry = self.action == Some(Action::RetryAll)
+            && self.has_begun
             && self
                 .queue(index)
                 .any(|(other, earlier)| other < index && earlier.awaits_action);
         require(Promise::OrderInBulkRetry, !passes_a_retry)?;
+        let is_cancelling = self.has_begun && self.action != Some(Action::RetryAll);
         require(
             Promise::CancelledIsNotSent,
-            !(keeps_order && self.has_cancelled && event.awaits_action),
+            !(keeps_order && is_cancelling && event.awaits_action),
         )?;
 
         require(
@@ -520,6 +526,7 @@ impl Reference {
         }
 
         for &index in targets {
+            self.events[index].is_named = true;
             self.events[index].awaits_action = self.must_change(action, index);
             self.apply(action, index);
         }
@@ -605,7 +612,10 @@ impl Reference {
 
     pub fn end_action(&mut self) -> Checked {
         self.action = None;
-        self.has_cancelled = false;
+        self.has_begun = false;
+        for event in &mut self.events {
+            event.is_named = false;
+        }
 
         let mut events = self.events.iter().enumerate();
         events.try_for_each(|(index, event)| {
@@ -671,8 +681,11 @@ impl Reference {
             (Failed, Pending | Replaced(_), Some(RetryAll)) => {
                 self.retry_in_bulk(index, row.state)?
             }
-            (_, Pending, Some(Retry(_) | Replay(_))) if event.awaits_action => self.reopen(index),
-            (_, Pending, Some(ReplayAll)) if !event.is_open() => self.reopen(index),
+            (_, Pending, Some(Retry(_))) if event.awaits_action => self.reopen(index),
+            // The delivery may have ended between the start of the replay and its step.
+            (_, Pending, Some(Replay(_) | ReplayAll)) if event.is_named && !event.is_open() => {
+                self.reopen(index);
+            }
             (Failed, Cancelled, Some(Cancel(_))) if event.awaits_action => {
                 self.events[index].state = Cancelled;
             }
@@ -682,12 +695,13 @@ impl Reference {
                     index,
                     action == CancelAll || event.awaits_action,
                 )?;
-                self.has_cancelled |= event.state == Pending;
+                self.has_begun |= event.state == Pending;
                 self.events[index].state = Cancelled;
             }
             _ => return self.require(Promise::NothingIsLost, index, false),
         }
 
+        self.has_begun |= self.action == Some(RetryAll) && event.awaits_action;
         self.events[index].awaits_action = false;
         Ok(())
     }
