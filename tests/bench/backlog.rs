@@ -25,8 +25,8 @@ const SCRIPT: &str = "function handler(webhook) {
   webhook.payload = {text: `${webhook.payload.type}: ${webhook.payload.data?.id}`};
   return webhook;
 }";
-const ORDERED: Kind<'static> = Kind::new("ordered", &["--ordered"], 800);
-const ONE_KEY: Kind<'static> = Kind::new("one key", &["--ordering-key", "data.id"], 400);
+const ORDERED: Kind<'static> = Kind::new("ordered", &["--ordered"], 1_200);
+const ONE_KEY: Kind<'static> = Kind::new("one key", &["--ordering-key", "data.id"], 800);
 
 /// A kind of subscription.
 #[derive(Debug, Clone, Copy)]
@@ -56,7 +56,7 @@ pub async fn run(options: &Options) {
         Kind::new("plain", &[], 8_000),
         Kind::new("filter", &["--where", "customer>=0"], 6_000),
         Kind::new("1,000 keys", &["--ordering-key", "customer"], 4_000),
-        Kind::new("script", &transform, 2_400),
+        Kind::new("script", &transform, 4_000),
         ORDERED,
         ONE_KEY,
     ];

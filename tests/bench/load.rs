@@ -1,6 +1,7 @@
 //! Sends signed webhooks of 1.5 KB, to the relay or to another server that accepts them.
 
 use crate::ingest::LoadProfile;
+use crate::receiver;
 use hooks_testkit::sign;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -13,6 +14,9 @@ use tokio::task::JoinSet;
 
 pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
+/// The header with the time at which a request was made, in microseconds since [`START`].
+const SENT_AT: &str = "x-sent-at";
+static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 static CUSTOM_BODIES: OnceLock<Vec<Vec<u8>>> = OnceLock::new();
 
 /// Makes [`body`] return these lines in turn.
@@ -56,9 +60,17 @@ fn request(source: &str) -> (String, Vec<u8>) {
     for (name, value) in sign::standard_webhooks(SECRET, &id, sign::now(), &body) {
         head.push_str(&format!("{name}: {value}\r\n"));
     }
+    head.push_str(&format!("{SENT_AT}: {}\r\n", START.elapsed().as_micros()));
     head.push_str(&format!("Content-Length: {}\r\n\r\n", body.len()));
 
     (id, [head.as_bytes(), &body].concat())
+}
+
+/// How long ago the webhook was sent whose delivery has this head.
+pub fn milliseconds_since_sent(head: &str) -> f64 {
+    let micros = receiver::header(head, SENT_AT).and_then(|text| text.parse().ok());
+    let sent_at = Duration::from_micros(micros.expect("the time of sending"));
+    (START.elapsed() - sent_at).as_secs_f64() * 1000.0
 }
 
 /// The bytes of a new request in the format of another server. `template` is its head, an empty

@@ -52,7 +52,7 @@ impl Scenario {
     fn takes_statements(self) -> bool {
         matches!(
             self,
-            Self::Backlog | Self::Defaults | Self::Idle | Self::Push
+            Self::Backlog | Self::Defaults | Self::Idle | Self::Push | Self::Sustained
         )
     }
 

@@ -7,7 +7,7 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::pg::{Cluster, ClusterOptions};
+use hooks_testkit::pg::Cluster;
 use hooks_testkit::process::{Launch, Service, Signal, run};
 use hooks_testkit::relay::{ADMIN, KEYS};
 use std::collections::HashMap;
@@ -48,18 +48,8 @@ impl Testbed {
     pub async fn from_build(folder: &str) -> Self {
         static CLUSTER: OnceCell<Cluster> = OnceCell::const_new();
 
-        let options = if statements::is_profiling() {
-            statements::tracking_cluster()
-        } else {
-            ClusterOptions::durable()
-        };
-        let cluster = CLUSTER.get_or_init(|| Cluster::start(options)).await;
-
-        let relay = Self::on(cluster, folder).await;
-        if statements::is_profiling() {
-            statements::install(&relay.client).await;
-        }
-        relay
+        let start = || Cluster::start(statements::cluster_options());
+        Self::on(CLUSTER.get_or_init(start).await, folder).await
     }
 
     /// One relay for each build to measure, by its folder. Builds cannot share a database: their
@@ -91,8 +81,13 @@ impl Testbed {
         database.add_token(LISTENER, "listener", &["s0"]).await;
         database.add_token(ADMIN, "pat", &["admin"]).await;
 
+        let client = database.client().await;
+        if statements::is_profiling() {
+            statements::install(&client).await;
+        }
+
         Self {
-            client: database.client().await,
+            client,
             database,
             config: config(),
             folder: folder.to_owned(),

@@ -46,6 +46,15 @@ pub fn tracking_cluster() -> ClusterOptions {
         .with("pg_stat_statements.track_planning", "on")
 }
 
+/// The options of a cluster that tracks statements if `--statements` was given.
+pub fn cluster_options() -> ClusterOptions {
+    if is_profiling() {
+        tracking_cluster()
+    } else {
+        ClusterOptions::durable()
+    }
+}
+
 /// Prepares a database of a [`tracking_cluster`] for the functions below.
 pub async fn install(client: &Client) {
     client.batch_execute(INSTALL).await.expect("the extension");

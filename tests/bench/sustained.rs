@@ -5,11 +5,13 @@ use crate::ingest::{self, SIXTEEN_CONNECTIONS};
 use crate::options::Options;
 use crate::relay::{Testbed, stop};
 use crate::report::{ScenarioResults, Values};
-use crate::{console, load, receiver};
-use hooks_testkit::pg::{Cluster, ClusterOptions};
+use crate::tail_latency::percentiles;
+use crate::{console, load, receiver, statements};
+use hooks_testkit::pg::Cluster;
 use hooks_testkit::process::Service;
 use hooks_testkit::{TIMEOUT, until};
-use std::sync::atomic::Ordering;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The longest period with a rate of its own. An average over the whole run would hide a stall.
@@ -18,7 +20,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 pub async fn run(options: &Options) {
     // These are PostgreSQL's defaults. The other scenarios avoid checkpoints.
     let cluster_options = || {
-        ClusterOptions::durable()
+        statements::cluster_options()
             .with("max_wal_size", "1GB")
             .with("checkpoint_timeout", "5min")
     };
@@ -45,10 +47,19 @@ pub async fn run(options: &Options) {
     report.finish();
 }
 
-/// The costs are per delivery, and include storing and indexing the events.
+/// The times are from sending a webhook to its request at the receiver. The costs are per delivery,
+/// and include storing and indexing the events.
 async fn store_and_deliver(relay: &Testbed, inspector: &[Service], options: &Options) -> Values {
     let time = options.seconds;
-    let (sink, received) = receiver::counting(Duration::ZERO).await;
+    let arrived: Arc<Mutex<Vec<f64>>> = Arc::default();
+    let record = arrived.clone();
+    let sink = receiver::start(move |head| {
+        record.lock().push(load::milliseconds_since_sent(head));
+        Duration::ZERO
+    });
+    let sink = sink.await;
+    let take_arrived = || std::mem::take(&mut *arrived.lock());
+
     for number in 0..options.subscriptions {
         relay
             .subscribe(&format!("sink-{number}"), "s0", sink, &[])
@@ -61,7 +72,7 @@ async fn store_and_deliver(relay: &Testbed, inspector: &[Service], options: &Opt
 
     load::burst(address, 1).await;
     until(TIMEOUT, "the first delivery", async || {
-        received.swap(0, Ordering::Relaxed) > 0
+        !take_arrived().is_empty()
     })
     .await;
 
@@ -76,16 +87,18 @@ async fn store_and_deliver(relay: &Testbed, inspector: &[Service], options: &Opt
     let periods = time.div_duration_f64(PERIOD).ceil() as u32;
 
     let mut accepted = 0.0;
-    let mut delivered = 0.0;
+    let mut times = Vec::new();
     let mut slowest_rate = f64::INFINITY;
     for _ in 0..periods {
         let period_began = Instant::now();
         accepted += ingest::accepted(&[address], SIXTEEN_CONNECTIONS, &None, time / periods).await;
 
-        let deliveries = received.swap(0, Ordering::Relaxed) as f64;
-        delivered += deliveries;
-        slowest_rate = slowest_rate.min(deliveries / period_began.elapsed().as_secs_f64());
+        let deliveries = take_arrived();
+        let rate = deliveries.len() as f64 / period_began.elapsed().as_secs_f64();
+        slowest_rate = slowest_rate.min(rate);
+        times.extend(deliveries);
     }
+    let delivered = times.len() as f64;
     let seconds = began.elapsed().as_secs_f64();
 
     let mut values = vec![
@@ -97,7 +110,9 @@ async fn store_and_deliver(relay: &Testbed, inspector: &[Service], options: &Opt
             accepted * options.subscriptions as f64 - delivered,
         ),
     ];
-    values.extend(meter.end_without_rate(delivered).await);
+    let costs = meter.end_without_rate(delivered).await;
+    values.extend(percentiles(&times));
+    values.extend(costs);
 
     tokio::join!(stop(&ingest[0]), stop(&worker[0]));
     values

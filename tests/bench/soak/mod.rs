@@ -5,6 +5,7 @@ mod books;
 mod event;
 mod ledger;
 mod listeners;
+mod machine;
 mod plot;
 mod provider;
 mod relay;

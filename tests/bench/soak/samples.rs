@@ -1,6 +1,7 @@
 //! Measures the relay over time, and decides whether something grows.
 
 use super::ledger::{Ledger, Run};
+use super::machine;
 use super::relay::Deployment;
 use crate::cpu;
 use crate::report::{percentile, short};
@@ -9,6 +10,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio_postgres::{Client, Error};
 
+/// The subject of [`Measure::Machine`].
+const MACHINE: &str = "processor";
 const MIB: f64 = 1024.0 * 1024.0;
 /// Tables with rows for each event. The others are added up.
 const LARGE_TABLES: [&str; 4] = ["events", "deliveries", "attempts", "duplicates"];
@@ -50,6 +53,7 @@ pub enum Measure {
     TailLatency,
     Backlog,
     Disk,
+    Machine,
 }
 
 impl Measure {
@@ -64,13 +68,14 @@ impl Measure {
             Self::TailLatency => "p99 latency (ms)",
             Self::Backlog => "Events not yet received",
             Self::Disk => "Disk (MiB)",
+            Self::Machine => "Time of a fixed task (ms)",
         }
     }
 
     /// The rise that still counts as noise: a share of the earlier level, plus an amount. README.md
     /// has the same numbers. None for the disk, whose files grow until vacuum and checkpoints have
     /// run several times. None for the index too, which has fewer and larger rows after the indexer
-    /// was behind.
+    /// was behind, and for the machine, which is not ours to judge.
     fn tolerance(self) -> Option<(f64, f64)> {
         match self {
             Self::Memory => Some((0.05, 4.0)),
@@ -79,7 +84,7 @@ impl Measure {
             Self::Rows | Self::Backlog => Some((0.1, 200.0)),
             Self::MedianLatency => Some((0.25, 2.0)),
             Self::TailLatency => Some((0.5, 10.0)),
-            Self::Disk | Self::IndexRows => None,
+            Self::Disk | Self::IndexRows | Self::Machine => None,
         }
     }
 }
@@ -127,6 +132,9 @@ impl Samples {
                 .iter()
                 .map(|one| (Measure::Backlog, one.name.clone(), one.behind(run) as f64)),
         );
+
+        let task = tokio::task::spawn_blocking(machine::time_of_fixed_task).await;
+        values.push((Measure::Machine, MACHINE.into(), task.expect("a time")));
 
         for (program, pid) in relay.pids() {
             let descriptors =
@@ -208,6 +216,11 @@ impl Samples {
             }));
         }
 
+        if let Some(points) = self.0.get(&(Measure::Machine, MACHINE.into())) {
+            let [earlier, later] =
+                [2, 3].map(|quarter| short(level(points, run.schedule.duration, quarter)));
+            println!("  {:<48}{earlier:>12}{later:>12}", Measure::Machine.title());
+        }
         results
     }
 
