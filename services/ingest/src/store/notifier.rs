@@ -1,16 +1,24 @@
-//! Tells other services about new events, with one NOTIFY for many commits. It uses a separate
-//! connection, because a transaction with a NOTIFY holds a cluster-wide lock until its commit is
-//! flushed, which would make the writers wait for one another.
+//! Tells other services about new events (ADR 2). A NOTIFY is always a transaction of its own,
+//! because a transaction with a NOTIFY holds a cluster-wide lock until its commit is flushed, which
+//! would make the writers wait for one another.
+//!
+//! A background task with its own connection sends one NOTIFY for many commits. Only after a quiet
+//! time does a writer send the NOTIFY itself, in the same round trip as its batch.
 
-use hooks_core::db::notify;
+use futures_util::FutureExt as _;
+use futures_util::future::maybe_done;
+use hooks_core::db::{NOTIFY, notify};
 use hooks_net::backoff::Backoff;
-use hooks_postgres::{ConnectionOptions, DatabaseTarget, ReconnectingConnection, StoreError};
+use hooks_postgres::{
+    Connection, ConnectionOptions, DatabaseTarget, ReconnectingConnection, StoreError,
+};
 use hooks_telemetry::tasks::restarting;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedMutexGuard};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
 /// The maximum size of a NOTIFY's list of sources. A longer list is replaced by `*`. PostgreSQL's
@@ -32,13 +40,49 @@ pub struct Notifier(Arc<PendingSources>);
 struct PendingSources {
     pending: Mutex<BTreeSet<String>>,
     wake: Notify,
+    /// When a writer last began to store events.
+    stored_at: Mutex<Option<Instant>>,
+    /// Only one writer notifies at a time, so that the cluster-wide lock can't hold up the others.
+    writers_turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// The right of a writer to send a NOTIFY on its own connection.
+#[derive(Debug)]
+pub struct NotifyTurn {
+    notifier: Notifier,
+    sources: BTreeSet<String>,
+    guard: OwnedMutexGuard<()>,
+}
+
+impl NotifyTurn {
+    /// Queues the NOTIFY at once, behind the connection's other requests. The returned task ends
+    /// with its response. If it fails, the background task sends it again.
+    pub fn send(self, connection: Arc<Connection>) -> JoinHandle<()> {
+        let payload = payload(&self.sources);
+        let request = async move { notify(&connection, &payload).await };
+        let mut request = Box::pin(maybe_done(request));
+        // Polling the request once queues it.
+        request.as_mut().now_or_never();
+
+        tokio::spawn(async move {
+            request.as_mut().await;
+            if let Some(Err(_)) = request.as_mut().take_output() {
+                self.notifier
+                    .notify(self.sources.iter().map(String::as_str));
+            }
+            drop(self.guard);
+        })
+    }
 }
 
 impl Notifier {
     /// Starts the background task. It ends when the last clone of the notifier is dropped.
     pub fn start(target: DatabaseTarget) -> Self {
         let notifier = Notifier::default();
-        let options = ConnectionOptions::service("hooks-ingest notify");
+        let options = ConnectionOptions {
+            generic_plans: true,
+            ..ConnectionOptions::service("hooks-ingest notify")
+        };
 
         let pending = Arc::downgrade(&notifier.0);
         tokio::spawn(restarting("NOTIFY", async move || {
@@ -46,6 +90,29 @@ impl Notifier {
             keep_sending(pending.clone(), database).await;
         }));
         notifier
+    }
+
+    /// Notes that a writer is about to store events of these sources. If none has done so for
+    /// 10 ms, lets the writer notify readers itself. `connection` is then ready for
+    /// [`NotifyTurn::send`].
+    pub async fn take_turn<'a>(
+        &self,
+        connection: &Connection,
+        names: impl IntoIterator<Item = &'a str>,
+    ) -> Option<NotifyTurn> {
+        let previous = self.0.stored_at.lock().replace(Instant::now());
+        if previous.is_some_and(|at| at.elapsed() < LOAD_INTERVAL) {
+            return None;
+        }
+
+        let turn = NotifyTurn {
+            guard: self.0.writers_turn.clone().try_lock_owned().ok()?,
+            notifier: self.clone(),
+            sources: names.into_iter().map(str::to_owned).collect(),
+        };
+        // If the connection is lost, storing the events reports it.
+        connection.statement(NOTIFY).await.ok()?;
+        Some(turn)
     }
 
     /// Notifies readers that these sources have new events.

@@ -12,6 +12,7 @@ use super::{StoreJob, StoreOutcome, WriterSettings, quarantine};
 use crate::outage::OutageOutcome;
 use crate::sources::rows::record_credentials;
 use crate::store::event::NewEvent;
+use crate::store::notifier::NotifyTurn;
 use crate::store::{self, append_failure, partitions};
 use hooks_net::backoff::Backoff;
 use hooks_postgres::{
@@ -21,6 +22,7 @@ use hooks_postgres::{
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::task::JoinHandle;
 use tokio_postgres::Error;
 
 const CONNECTION_OPTIONS: ConnectionOptions = ConnectionOptions {
@@ -51,6 +53,10 @@ pub struct BatchWriter {
     settings: WriterSettings,
     database: ReconnectingConnection,
     single_statement: SingleStatementStore,
+    /// The NOTIFY that this writer has sent behind a batch.
+    notifying: Option<JoinHandle<()>>,
+    /// Whether that NOTIFY follows the statement that has stored the latest batch.
+    is_batch_notified: bool,
     pause: Backoff,
     last_used_at: Instant,
 }
@@ -62,6 +68,8 @@ impl BatchWriter {
             database: ReconnectingConnection::new(settings.target.clone(), CONNECTION_OPTIONS),
             settings,
             single_statement: SingleStatementStore::default(),
+            notifying: None,
+            is_batch_notified: false,
             pause: Backoff::default(),
             last_used_at: Instant::now(),
         }
@@ -73,6 +81,18 @@ impl BatchWriter {
 
     pub fn is_connected(&self) -> bool {
         self.database.is_open()
+    }
+
+    /// Whether the connection is still busy with a NOTIFY, which may wait for another application.
+    pub fn is_notifying(&self) -> bool {
+        let task = self.notifying.as_ref();
+        task.is_some_and(|task| !task.is_finished())
+    }
+
+    pub async fn finish_notifying(&mut self) {
+        if let Some(task) = self.notifying.take() {
+            let _ = task.await;
+        }
     }
 
     /// Closes the connection if it has not been used for [`IDLE_LIMIT`].
@@ -277,7 +297,15 @@ impl BatchWriter {
         connection: &Arc<Connection>,
         batch: &[StoreJob],
     ) -> Result<Option<Vec<LogPosition>>, Error> {
-        match self.single_statement.store(connection, batch).await {
+        let turn = self.take_notify_turn(connection, batch).await;
+        let mut notifying = None;
+        let notify = || notifying = turn.map(|turn| turn.send(connection.clone()));
+        let stored = self.single_statement.store(connection, batch, notify).await;
+
+        self.is_batch_notified = notifying.is_some() && matches!(stored, Ok(Some(_)));
+        self.notifying = notifying.or(self.notifying.take());
+
+        match stored {
             Ok(Some(positions)) => Ok(Some(positions)),
             Ok(None) => pipelined::store(connection, batch).await,
             // For example, a partition that the statement names was dropped, or may not be read.
@@ -288,6 +316,20 @@ impl BatchWriter {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// An only writer never notifies, because no other could store events while its NOTIFY waits.
+    async fn take_notify_turn(
+        &self,
+        connection: &Connection,
+        batch: &[StoreJob],
+    ) -> Option<NotifyTurn> {
+        if self.settings.writers == 1 {
+            return None;
+        }
+
+        let sources = batch.iter().map(|job| job.event.source.as_ref());
+        self.settings.notifier.take_turn(connection, sources).await
     }
 
     /// After a promotion or a restore, makes every source's sequence numbers skip ahead, so that
@@ -371,7 +413,7 @@ impl BatchWriter {
         }
 
         self.record_success();
-        if !changed_sources.is_empty() {
+        if !changed_sources.is_empty() && !self.is_batch_notified {
             self.settings
                 .notifier
                 .notify(changed_sources.iter().map(AsRef::as_ref));

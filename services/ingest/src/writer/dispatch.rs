@@ -25,6 +25,8 @@ const REVIEW_EVERY: Duration = Duration::from_millis(250);
 enum Work {
     Connect,
     Store(JobBatch),
+    /// Waits for the NOTIFY that the writer has sent behind its batch.
+    Notify,
     /// Finds out whether events can be stored, when no real event is waiting that would show it.
     TestWrite,
 }
@@ -71,7 +73,11 @@ pub async fn run(settings: WriterSettings, mut new_jobs: UnboundedReceiver<Store
 
         tokio::select! {
             biased;
-            Some((writer, work)) = running.next() => dispatcher.finish_work(writer, work),
+            Some((writer, work)) = running.next() => {
+                if let Some((writer, work)) = dispatcher.finish_work(writer, work) {
+                    running.push(perform(writer, work, &abandon));
+                }
+            }
             _ = ticks.tick(), if needs_ticks => dispatcher.tick(),
             job = new_jobs.recv(), if wakes_for_events => match job {
                 Some(job) => dispatcher.queue.push(job),
@@ -109,6 +115,7 @@ async fn perform(
         match &mut work {
             Work::Connect => writer.connect().await,
             Work::Store(batch) => writer.store(&mut batch.jobs).await,
+            Work::Notify => writer.finish_notifying().await,
             Work::TestWrite => writer.run_test_write().await,
         }
     };
@@ -192,17 +199,24 @@ impl Dispatcher {
         Some((writer, Work::Connect))
     }
 
-    fn finish_work(&mut self, writer: BatchWriter, work: Work) {
+    /// Returns the writer with further work if it isn't free yet.
+    fn finish_work(&mut self, writer: BatchWriter, work: Work) -> Option<(BatchWriter, Work)> {
         match work {
             Work::Connect => self.connecting -= 1,
             Work::Store(batch) => self.queue.release(batch),
-            Work::TestWrite => {}
+            Work::Notify | Work::TestWrite => {}
+        }
+
+        // The batch's sources are free now, so if the NOTIFY is slow, another writer takes over.
+        if writer.is_notifying() {
+            return Some((writer, Work::Notify));
         }
 
         self.writing_since.remove(&writer.number());
         self.awaited_writer
             .take_if(|number| *number == writer.number());
         self.idle_writers.push(writer);
+        None
     }
 
     fn tick(&mut self) {

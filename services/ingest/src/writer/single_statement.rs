@@ -44,10 +44,14 @@ impl SingleStatementStore {
     ///
     /// Returns `None` if the batch needs a transaction. Some of its events may already be
     /// stored, but the transaction finds those instead of storing them again.
+    ///
+    /// If the batch is small and uncontended, calls `after_sending` as soon as the statement is
+    /// queued, so that the caller can send another in the same round trip.
     pub async fn store(
         &mut self,
         connection: &Arc<Connection>,
         jobs: &[StoreJob],
+        after_sending: impl FnOnce(),
     ) -> Result<Option<Vec<LogPosition>>, Error> {
         let is_same_connection = std::ptr::eq(self.connection.as_ptr(), Arc::as_ptr(connection));
         if !is_same_connection {
@@ -70,7 +74,9 @@ impl SingleStatementStore {
             _ => PreparedAppend::new(connection, days_back).await?,
         };
 
-        let rows = self.append(connection, &prepared.statement, jobs).await?;
+        let rows = self
+            .append(connection, &prepared.statement, jobs, after_sending)
+            .await?;
         if rows.iter().any(was_overtaken) {
             self.overtaken_at = Some(Instant::now());
         }
@@ -91,6 +97,7 @@ impl SingleStatementStore {
         connection: &Connection,
         statement: &Statement,
         jobs: &[StoreJob],
+        after_sending: impl FnOnce(),
     ) -> Result<Vec<Row>, Error> {
         let columns = BatchColumns::new(jobs);
         let parameters = columns.append_once_parameters();
@@ -104,7 +111,8 @@ impl SingleStatementStore {
 
         let appending = connection.query(statement, &parameters);
         if columns.bytes < BYTES_PER_SECOND {
-            appending.await
+            let (rows, ()) = tokio::join!(biased; appending, async { after_sending() });
+            rows
         } else {
             pipeline(connection, columns.bytes, appending).await
         }

@@ -16,6 +16,7 @@ mod holding;
 mod key_sets;
 mod limits;
 mod managed;
+mod notifications;
 mod other_events;
 mod outages;
 mod panics;

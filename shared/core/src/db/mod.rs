@@ -13,7 +13,7 @@ mod standby;
 pub mod stored_body;
 mod targets;
 
-pub use notify::{CHANNEL, ChangeHint, notify, notify_or_log};
+pub use notify::{CHANNEL, ChangeHint, NOTIFY, notify, notify_or_log};
 pub(crate) use readiness::watch_database;
 pub use readiness::{DATABASE, SCHEMA};
 pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};

@@ -50,7 +50,8 @@ impl Hint for ChangeHint {
 }
 
 hooks_postgres::statements! {
-    NOTIFY = "select pg_notify($channel, $payload)";
+    /// The statement of [`notify`].
+    pub NOTIFY = "select pg_notify($channel, $payload)";
 }
 
 /// Sends `payload` on the channel.
