@@ -176,7 +176,8 @@ grant select, insert, update
 grant select on hooks_relay.attempt_totals to PREFIX_inspector;
 grant select on hooks_relay.system_notices, hooks_relay.last_maintenance to PREFIX_push_worker;
 grant select
-    on hooks_relay.subscription_settings, hooks_relay.failing_subscriptions
+    on hooks_relay.claim_settings, hooks_relay.subscription_settings,
+        hooks_relay.failing_subscriptions
     to PREFIX_push_worker;
 grant select, insert on hooks_relay.cancelled_backlogs to PREFIX_inspector;
 grant select, insert, update on hooks_relay.lost_responses to PREFIX_push_worker;

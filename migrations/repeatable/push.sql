@@ -49,8 +49,54 @@ before update of previous_secret on hooks_relay.subscriptions
 for each row when (new.previous_secret is null)
 execute function hooks_relay.remove_older_secrets();
 
--- What a worker needs to send a subscription's requests. `version` changes whenever the settings or
--- the secrets do, so that workers can cache what they have read and decrypted.
+-- How many of these times are still to come. PostgreSQL starts a function only when it is called,
+-- but a subquery whenever its statement runs.
+create or replace function hooks_relay.count_future_times(times timestamptz[])
+    returns int
+    language plpgsql stable as $$
+begin
+    return count(*) from unnest(times) as at where at > statement_timestamp();
+end
+$$;
+
+-- The settings that every claim reads. `version` changes whenever any setting or secret does, so
+-- that workers can cache what they have read and decrypted.
+create or replace view hooks_relay.claim_settings as
+select
+    subscription.id, subscription.source,
+    concat_ws(
+        ' ',
+        subscription.xmin,
+        coalesce(source_row.xmin, '0'),
+        coalesce(secrets.xmin, '0'),
+        -- A previous secret ends without a change to any row.
+        case
+            when subscription.previous_secret_until > statement_timestamp()
+            then hooks_relay.count_future_times(subscription.older_secrets_until)
+        end,
+        rotation.is_pending
+    ) as version,
+    subscription.max_in_flight, subscription.rate, subscription.ordered,
+    hooks_relay.has_keys(subscription.ordering_key, subscription.debounce) as has_key,
+    subscription.debounce is not null as is_debounced,
+    'transform' = any(subscription.encrypted_names) as has_script,
+    rotation.is_pending as is_rotation_pending
+from hooks_relay.subscriptions subscription
+left join hooks_relay.sources source_row on source_row.name = subscription.source
+left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
+-- After a source's secret is rotated, workers get no secrets for renewing signatures until ingest
+-- has stored the new one in `for_renewal` (the workers' copy), and so they wait. In case no ingest
+-- is running, they get the old secrets again after 30 seconds, well before they stop waiting
+-- (`HAND_OVER` in the worker, a minute after `updated_at`).
+cross join lateral (
+    select coalesce(
+        secrets.rotated_at
+            > greatest(secrets.configured_at, statement_timestamp() - interval '30 seconds'),
+        false
+    ) as is_pending
+) rotation;
+
+-- What a worker needs to send a subscription's requests.
 create or replace view hooks_relay.subscription_settings as
 select
     subscription.id, subscription.source,
@@ -68,47 +114,26 @@ select
     coalesce(source_row.credentials, '{}') as credentials,
     coalesce(source_row.scheme_headers, '{}') as scheme_headers,
     coalesce(source_row.renew_after, '{}') as renew_after,
-    case when not rotation.is_pending then secrets.for_renewal end as for_renewal,
+    case when not claim.is_rotation_pending then secrets.for_renewal end as for_renewal,
     case when secrets.for_renewal is not null then secrets.configured_at end as configured_at,
     greatest(subscription.updated_at, secrets.rotated_at) as updated_at,
     statement_timestamp() as read_at,
-    concat(
-        subscription.xmin,
-        ' ',
-        source_row.xmin,
-        ' ',
-        secrets.xmin,
-        ' ',
-        case when subscription.previous_secret_until > statement_timestamp() then (
-            select cardinality(previous.secrets)
-            from hooks_relay.previous_secrets(subscription) previous
-        ) end,
-        rotation.is_pending
-    ) as version,
+    claim.version,
     subscription.max_in_flight, subscription.ordered, subscription.rate,
     subscription.encrypted_settings, subscription.encrypted_names, source_row.secrets_revoked_at,
     -- A rotation with an overlap always leaves a second secret, which stays in the list after it
     -- has expired.
     coalesce(cardinality(secrets.signing) = 1, false) as has_first_secret,
-    hooks_relay.has_keys(subscription.ordering_key, subscription.debounce) as has_key,
-    subscription.debounce is not null as is_debounced,
+    claim.has_key, claim.is_debounced,
     (
         select previous.secrets from hooks_relay.previous_secrets(subscription) previous
     ) as previous_secrets
 from hooks_relay.subscriptions subscription
-left join hooks_relay.sources source_row on source_row.name = subscription.source
-left join hooks_relay.source_secrets secrets on secrets.source = subscription.source
--- After a source's secret is rotated, workers get no secrets for renewing signatures until ingest
--- has stored the new one in `for_renewal` (the workers' copy), and so they wait. In case no ingest
--- is running, they get the old secrets again after 30 seconds, well before they stop waiting
--- (`HAND_OVER` in the worker, a minute after `updated_at`).
 cross join lateral (
-    select coalesce(
-        secrets.rotated_at
-            > greatest(secrets.configured_at, statement_timestamp() - interval '30 seconds'),
-        false
-    ) as is_pending
-) rotation;
+    select * from hooks_relay.claim_settings where id = subscription.id offset 0
+) claim
+left join hooks_relay.sources source_row on source_row.name = subscription.source
+left join hooks_relay.source_secrets secrets on secrets.source = subscription.source;
 
 -- The subscriptions that renew their provider's signatures, and whether ingest has stored the
 -- secrets that this needs.

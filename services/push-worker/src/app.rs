@@ -22,6 +22,7 @@ use crate::attempt::test_requests;
 use crate::claim::cache::SubscriptionCache;
 use crate::claim::claimer::{CLAIMS, Claimer, ClaimerState};
 use crate::claim::filtering::FilterTask;
+use crate::claim::sessions::ClaimSessions;
 use crate::claim::start::AttemptStarter;
 use crate::claim::{scan, status};
 use crate::config::PushConfig;
@@ -33,6 +34,7 @@ use crate::limits::slots::Slots;
 use crate::limits::window::{self, Windows};
 use crate::maintenance::{self, MaintenanceSchedule};
 use crate::metrics::Metrics;
+use crate::record::batching::ReportBatches;
 use crate::record::health::{self, HealthTracker};
 use crate::record::recorder::Recorder;
 use crate::record::totals::TotalsWriter;
@@ -72,6 +74,8 @@ const RECORD_LIMIT: Duration = Duration::from_secs(5);
 /// The number of database sessions outside the pool: one each for claims, results, LISTEN and
 /// maintenance.
 const FIXED_SESSIONS: u32 = 4;
+/// With this many connections, one of them is a second session for claims (`claim/sessions.rs`).
+const CONNECTIONS_FOR_TWO_CLAIMS: u32 = 8;
 /// How long a task waits for a connection of the pool.
 const POOL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many health updates can be queued before the recorder has to wait. It is a little more than
@@ -255,7 +259,8 @@ pub async fn build(
 }
 
 fn connection_pool(target: &DatabaseTarget, config: &PushConfig) -> Pool {
-    let size = config.push.max_connections - FIXED_SESSIONS;
+    let all = config.push.max_connections;
+    let size = all - FIXED_SESSIONS - u32::from(all >= CONNECTIONS_FOR_TWO_CLAIMS);
     let options = ConnectionOptions::service(APPLICATION);
     hooks_postgres::pool(target, options, size, POOL_TIMEOUT)
 }
@@ -322,10 +327,16 @@ impl SharedParts {
         });
 
         let limits = self.limits(concurrency);
-        let script_queue = limits.script_queue.clone();
+        let batches = ReportBatches {
+            reports: report_receiver,
+            work: self.wakers.work.clone(),
+            limits: limits.clone(),
+        };
+        let has_two = self.config.current().push.max_connections >= CONNECTIONS_FOR_TWO_CLAIMS;
+        let second_session = has_two.then(|| dedicated_session(target));
         let claimer = Claimer {
             identity: self.identity.clone(),
-            database: dedicated_session(target),
+            sessions: ClaimSessions::new(dedicated_session(target), second_session),
             work: self.wakers.work.clone(),
             limits,
             subscriptions: SubscriptionCache::new(
@@ -368,7 +379,7 @@ impl SharedParts {
         let essential = &runtime.essential;
         DeliveryTasks {
             claimer: essential.spawn("claimer", claiming),
-            recorder: essential.spawn("recorder", recorder.run(report_receiver, script_queue)),
+            recorder: essential.spawn("recorder", recorder.run(batches)),
             health: essential.spawn("health", health::run(tracker, health_receiver)),
             totals: essential.spawn("totals", totals.run(recording_ended.clone())),
             recording_ended,

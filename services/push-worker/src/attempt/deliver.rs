@@ -28,6 +28,7 @@ use crate::attempt::{outcome, span};
 use crate::limits::script_queue::ScriptReservation;
 use crate::store::AttemptRecord;
 use crate::work::result::AttemptResult;
+use bytes::Bytes;
 use futures_util::FutureExt;
 use hooks_core::Clock;
 use hooks_core::db::stored_body;
@@ -38,6 +39,7 @@ use hooks_outgoing::{Draft, SendReason};
 use hooks_postgres::{Pool, describe};
 use hooks_push_api::{Outcome, SignatureRenewal};
 use hooks_server::body_memory::BodyMemory;
+use std::borrow::Cow;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -168,7 +170,14 @@ async fn prepare<'a>(
     let scripts = &deliverer.scripts;
     let subscription = &job.subscription;
 
-    let mut event = load_whole_event(&deliverer.pool, &deliverer.large_bodies, job).await?;
+    if job.fetched.is_erased {
+        return Err(SkipReason::Erased.into());
+    }
+    let mut event = Cow::Borrowed(&job.fetched.event);
+    if let Some(bytes) = job.fetched.omitted_body_bytes {
+        // Boxed, so that this large future doesn't enlarge the future of every attempt.
+        event.to_mut().body = Box::pin(load_large_body(deliverer, job, bytes)).await?;
+    }
 
     // The script runs before the attempt's time limit starts, so that waiting for a free child
     // process cannot cause a timeout.
@@ -209,7 +218,7 @@ async fn prepare<'a>(
 async fn renew_signature(
     clock: &Clock,
     job: &Job,
-    event: &mut Event,
+    event: &mut Cow<'_, Event>,
     script_output: Option<&mut Draft>,
 ) -> Result<Option<SignatureRenewal>, SkipReason> {
     let Some(renewal) = &job.subscription.renewal else {
@@ -222,7 +231,7 @@ async fn renew_signature(
     }
 
     let scheme = job.fetched.verified_scheme;
-    match renewal.renew(event, scheme, job.claimed_at, clock.now()) {
+    match renewal.renew(event.to_mut(), scheme, job.claimed_at, clock.now()) {
         Ok(signature) => {
             if let Some(draft) = script_output {
                 draft.copy_signature(&job.fetched.event.headers, &event.headers);
@@ -236,21 +245,16 @@ async fn renew_signature(
     }
 }
 
-/// Returns the event with its body. Claims don't load large bodies, so this waits until there is
-/// enough memory for such a body, and then loads it.
-async fn load_whole_event(
-    pool: &Pool,
-    large_bodies: &BodyMemory,
+/// Loads a body of this size that was too large for the claim, once there is enough memory for it.
+async fn load_large_body(
+    deliverer: &Deliverer,
     job: &Job,
-) -> Result<Event, SkipReason> {
-    if job.fetched.is_erased {
-        return Err(SkipReason::Erased);
-    }
-
-    let mut event = job.fetched.event.clone();
-    let Some(bytes) = job.fetched.omitted_body_bytes else {
-        return Ok(event);
-    };
+    bytes: i32,
+) -> Result<Bytes, SkipReason> {
+    let Deliverer {
+        pool, large_bodies, ..
+    } = deliverer;
+    let event = &job.fetched.event;
 
     let memory = large_bodies.reserve(bytes.unsigned_abs() as usize).await;
     check_lease(job)?;
@@ -279,8 +283,7 @@ async fn load_whole_event(
         return Err(SkipReason::Release);
     }
 
-    event.body = memory.attach(body.bytes);
-    Ok(event)
+    Ok(memory.attach(body.bytes))
 }
 
 /// Returns how much of the lease would be left after a whole attempt and the margin for recording

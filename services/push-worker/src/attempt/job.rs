@@ -20,7 +20,7 @@ pub struct Job {
     pub subscription: Arc<PreparedSubscription>,
     /// Whether the subscription had no recent failures at the time of the claim.
     pub was_healthy: bool,
-    pub fetched: FetchedEvent,
+    pub fetched: Arc<FetchedEvent>,
     /// The time of the claim, by the database's clock.
     pub claimed_at: OffsetDateTime,
     /// The earliest possible end of the lease.
@@ -64,6 +64,27 @@ impl JobReport {
             Self::Finished(finished) => finished.subscription.settings.has_keys(),
             Self::Skipped(..) => true,
         }
+    }
+
+    /// Whether the receiver has accepted the delivery.
+    pub fn is_success(&self) -> bool {
+        matches!(self, Self::Finished(finished) if finished.record.result.is_success())
+    }
+
+    /// Whether a claim that has measured the subscription before this report is recorded can still
+    /// take its next delivery afterwards.
+    ///
+    /// Such a claim counts this request as open, so it needs room for another, unless the
+    /// subscription is ordered. Only a success qualifies, because recording a failure may need the
+    /// lock that the claim holds.
+    pub fn can_overlap_with_claim(&self) -> bool {
+        let Self::Finished(finished) = self else {
+            return false;
+        };
+
+        let settings = &finished.subscription.settings;
+        let is_sequential = settings.ordered || settings.has_keys() && settings.max_in_flight > 1;
+        is_sequential && self.is_success() && finished.slot.is_only_one()
     }
 
     pub fn subscription(&self) -> &SubscriptionId {

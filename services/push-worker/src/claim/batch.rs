@@ -22,11 +22,15 @@ use crate::limits::slots::ClaimCapacity;
 use crate::limits::window::Windows;
 use crate::store::{
     self, ClaimPlan, ClaimedDelivery, EventKey, FetchedEvent, KeyAdvance, LeaseTerms, LockOutcome,
-    LockRequest, LockedSubscription, ReclaimOutcome, Replacements, StoredSubscription, TakeRequest,
+    LockRequest, LockedSubscription, ReclaimOutcome, StoredSubscription, TakeRequest,
+    UnsettledKeys,
 };
+use crate::work::list::ExpectedResult;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_postgres::{Connection, Transaction};
 use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use uuid::Uuid;
 
@@ -43,6 +47,8 @@ const SHARED_LOSSES: u32 = 2;
 
 /// When to look again at a subscription whose cursor row another transaction had locked.
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(3);
+/// How long a claim waits for an expected result. Its other subscriptions wait too.
+const MAX_RESULT_WAIT: Duration = Duration::from_millis(50);
 
 /// What a worker wants to claim.
 #[derive(Debug, Clone)]
@@ -51,6 +57,8 @@ pub struct ClaimRequest {
     /// The sources whose subscriptions the claim looks at, in addition to `subscriptions`.
     pub sources: Vec<String>,
     pub subscriptions: Vec<SubscriptionId>,
+    /// The result for which one of `subscriptions` is waiting.
+    pub expected: Option<ExpectedResult>,
     /// The subscriptions to leave out (invariant "subscriptions are isolated").
     pub excluded: Vec<SubscriptionId>,
     /// Whether to wait only briefly for locks. Setting that timeout costs extra round trips.
@@ -59,11 +67,30 @@ pub struct ClaimRequest {
     pub capacity: ClaimCapacity,
     pub windows: Windows,
     pub script_queue: ScriptQueue,
+    /// How many places in the script queue this claim and the one beside it have been allowed.
+    pub promised_to_scripts: Arc<AtomicUsize>,
     /// How often a delivery may lose a claim that was made alone, before it is given up (invariant
     /// "lost claims are bounded").
     pub max_lost_claims: u32,
     /// The size of the largest body to load with the claim.
     pub max_body_bytes: usize,
+}
+
+impl ClaimRequest {
+    /// Divides the subscriptions and the capacity between two claims that run side by side.
+    pub fn split(mut self) -> [Self; 2] {
+        let second_half = self.subscriptions.split_off(self.subscriptions.len() / 2);
+        let [first_capacity, second_capacity] = self.capacity.split();
+
+        let second = Self {
+            sources: Vec::new(),
+            subscriptions: second_half,
+            capacity: second_capacity,
+            ..self.clone()
+        };
+        self.capacity = first_capacity;
+        [self, second]
+    }
 }
 
 /// The result of a committed claim.
@@ -78,7 +105,7 @@ pub struct ClaimedBatch {
     /// The settings of the subscriptions that were missing from the worker's cache, or outdated.
     pub loaded_subscriptions: Vec<StoredSubscription>,
     /// The events of the claimed deliveries. An event is missing only if it no longer exists.
-    pub events: HashMap<EventKey, FetchedEvent>,
+    pub events: HashMap<EventKey, Arc<FetchedEvent>>,
     /// The subscriptions that were still active after the commit, with their cursors.
     pub active: HashMap<SubscriptionId, i64>,
     /// A time just before `active` was read.
@@ -87,8 +114,8 @@ pub struct ClaimedBatch {
     pub unfinished: Vec<(SubscriptionId, Revisit)>,
     /// A delivery that this claim has given up, because it had lost too many claims.
     pub failed: Option<ClaimedDelivery>,
-    /// The deliveries that newer events replaced during this claim, counted by subscription.
-    pub replacements: Vec<Replacements>,
+    /// The subscriptions whose ordering keys need another claim.
+    pub unsettled: Vec<UnsettledKeys>,
 }
 
 /// A failed claim.
@@ -139,6 +166,7 @@ pub async fn claim(
         protocol: request.lease.protocol,
         sources: &request.sources,
         subscriptions: &request.subscriptions,
+        expected: request.expected.as_ref().map(|result| &result.subscription),
         excluded: &request.excluded,
         paused_sources: &request.paused_sources,
         limit: limit as i64,
@@ -148,7 +176,10 @@ pub async fn claim(
     let (transaction, selection) =
         tokio::join!(biased; Transaction::begin(connection), store::lock(connection, &lock));
     let transaction = transaction?;
-    let LockOutcome { locked, skipped } = selection?;
+    let LockOutcome {
+        mut locked,
+        skipped,
+    } = selection?;
 
     // If the limit was reached, the skipped subscriptions may simply not have fitted, so the next
     // claim can take them at once. Otherwise other transactions hold their locks.
@@ -168,6 +199,10 @@ pub async fn claim(
         hooks_postgres::shorten_lock_timeout(connection).await?;
     }
 
+    if let Some(expected) = &request.expected {
+        wait_for_result(expected, &mut locked).await;
+    }
+
     // The second round trip takes what the plans allow, and commits.
     let mut open_claim = OpenClaim {
         connection,
@@ -181,6 +216,19 @@ pub async fn claim(
         Ok(()) => Ok(open_claim.into_batch()),
         Err(error) => Err(open_claim.into_error(error)),
     }
+}
+
+/// Waits until an expected result is recorded, if its subscription is among the `locked` ones. No
+/// guarantee depends on this: without the result, the claim finds the next delivery not yet due.
+async fn wait_for_result(expected: &ExpectedResult, locked: &mut [LockedSubscription]) {
+    let mut subscriptions = locked.iter_mut();
+    let Some(subscription) = subscriptions.find(|locked| locked.id == expected.subscription) else {
+        return;
+    };
+
+    let _ = tokio::time::timeout(MAX_RESULT_WAIT, expected.recorded.cancelled()).await;
+    // The result changes its ordering key, which measuring may have been too early to see.
+    subscription.has_changed_keys = subscription.has_key;
 }
 
 /// A claim that has locked its subscriptions.
@@ -222,8 +270,8 @@ impl OpenClaim<'_> {
         // Both futures share a round trip. `biased` sends the statements that advance the ordering
         // keys first, so the claim sees the deliveries that they make due (invariant
         // "one request per key"). If those statements fail, so does the rest of the transaction.
-        let (replacements, claimed) = tokio::join!(biased; advance_keys, claim);
-        self.batch.replacements = replacements?;
+        let (unsettled, claimed) = tokio::join!(biased; advance_keys, claim);
+        self.batch.unsettled = unsettled?;
         claimed?;
 
         self.fetch_missing_events().await
@@ -366,11 +414,11 @@ impl OpenClaim<'_> {
     fn into_batch(self) -> ClaimedBatch {
         let mut batch = self.batch;
 
-        // With `debounce`, one claim replaces only part of an ordering key's long backlog, so look
-        // again at once.
-        let replaced = batch.replacements.iter();
-        let replaced_ids = replaced.map(|row| row.subscription_id.clone()).collect();
-        batch.revisit_after(Duration::ZERO, replaced_ids);
+        // A key that has lost its head gets the new one from the next claim. With `debounce`, one
+        // claim also replaces only part of a key's long backlog.
+        let unsettled = batch.unsettled.iter();
+        let unsettled_ids = unsettled.map(|row| row.subscription_id.clone()).collect();
+        batch.revisit_after(Duration::ZERO, unsettled_ids);
 
         let taken_by_id = count_taken(&batch.claims);
         for (subscription, quota) in self.locked.into_iter().zip(self.quotas) {
@@ -428,6 +476,7 @@ fn quotas_for(request: &ClaimRequest, subscriptions: &[LockedSubscription]) -> V
         capacity,
         windows,
         script_queue,
+        promised_to_scripts,
         ..
     } = request;
     let count = subscriptions.len();
@@ -437,7 +486,6 @@ fn quotas_for(request: &ClaimRequest, subscriptions: &[LockedSubscription]) -> V
         .count();
 
     let mut quotas = Vec::with_capacity(count);
-    let mut promised_to_scripts = 0;
     for subscription in subscriptions {
         let window = local_window(windows, subscription);
         let share = if subscription.last_attempt_succeeded {
@@ -449,8 +497,9 @@ fn quotas_for(request: &ClaimRequest, subscriptions: &[LockedSubscription]) -> V
 
         let mut slots = slots_without_script;
         if subscription.has_script {
-            slots = script_queue.admit(&subscription.id, slots, promised_to_scripts);
-            promised_to_scripts += slots;
+            let promised = promised_to_scripts.load(Ordering::Relaxed);
+            slots = script_queue.admit(&subscription.id, slots, promised);
+            promised_to_scripts.fetch_add(slots, Ordering::Relaxed);
         }
 
         quotas.push(Quota {
@@ -484,6 +533,12 @@ impl ClaimedBatch {
         is_under_load && self.unfinished.is_empty()
     }
 
+    /// Whether the claim has taken a delivery of this subscription.
+    pub fn has_taken_from(&self, subscription: &SubscriptionId) -> bool {
+        let measured = self.subscriptions.get(subscription);
+        measured.is_some_and(|(_, taken)| taken.deliveries > 0)
+    }
+
     fn empty() -> Self {
         Self {
             started_at: Instant::now(),
@@ -495,7 +550,7 @@ impl ClaimedBatch {
             confirmed_at: Instant::now(),
             unfinished: Vec::new(),
             failed: None,
-            replacements: Vec::new(),
+            unsettled: Vec::new(),
         }
     }
 
@@ -506,7 +561,7 @@ impl ClaimedBatch {
                 source: fetched.event.source.clone(),
                 sequence: fetched.event.sequence,
             };
-            self.events.insert(key, fetched);
+            self.events.insert(key, Arc::new(fetched));
         }
     }
 

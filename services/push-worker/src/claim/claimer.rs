@@ -7,13 +7,16 @@ use crate::claim::batch::{
 use crate::claim::cache::SubscriptionCache;
 use crate::claim::isolation::{IsolatedBatch, Isolation, can_isolate};
 use crate::claim::plan::Revisit;
+use crate::claim::sessions::ClaimSessions;
 use crate::claim::start::AttemptStarter;
 use crate::limits::{Limits, bodies};
 use crate::store::{self, LeaseTerms, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::{ReadyWork, WorkList};
+use futures_util::future::join_all;
+use hooks_core::event::delivery::SubscriptionId;
 use hooks_net::backoff::Backoff;
-use hooks_postgres::{Connection, FailureKind, ReconnectingConnection, StoreError};
+use hooks_postgres::{Connection, FailureKind, StoreError};
 use hooks_telemetry::readiness::Readiness;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -36,7 +39,7 @@ const LAST_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub struct Claimer {
     pub identity: WorkerIdentity,
-    pub database: ReconnectingConnection,
+    pub sessions: ClaimSessions,
     pub work: Arc<WorkList>,
     pub limits: Limits,
     pub subscriptions: SubscriptionCache,
@@ -50,8 +53,8 @@ pub struct Claimer {
 pub struct ClaimerState {
     backoff: Backoff,
     last_success: Option<Instant>,
-    /// A commit whose outcome is unknown. Its claims must be released before the next claim.
-    interrupted_commit: Option<InterruptedCommit>,
+    /// The commits whose outcome is unknown. Their claims must be released before the next claim.
+    interrupted_commits: Vec<InterruptedCommit>,
     isolation: Isolation,
 }
 
@@ -103,29 +106,43 @@ impl Claimer {
             return Ok(false);
         };
 
-        let connection = self.database.connection().await?;
+        let parts = self.assign_sessions(request, isolated.is_some()).await?;
         let began = Instant::now();
         let is_cached = |locked: &LockedSubscription| self.subscriptions.is_current(locked);
-        let batch = match claim(&connection, &request, is_cached).await {
-            Ok(batch) => batch,
-            Err(failure) => {
-                self.isolate(failure, isolated.as_ref(), began.elapsed())?;
-                return Ok(true);
-            }
-        };
+        let claims = parts
+            .iter()
+            .map(|(connection, request)| claim(connection, request, is_cached));
+        let results = join_all(claims).await;
         let claim_duration = began.elapsed();
 
-        self.requeue_unfinished(&batch);
-        let can_pause = batch.keeps_up_with_load() && !self.work.has_ready();
-        let has_deliveries = !batch.claims.is_empty();
-        self.start_attempts(&connection, batch).await?;
+        let has_failed = results.iter().any(Result::is_err);
+        let mut batches = results.iter().flatten();
+        let has_deliveries = batches.clone().any(|batch| !batch.claims.is_empty());
+        let keeps_up = batches.all(ClaimedBatch::keeps_up_with_load);
+        let can_pause = keeps_up && !self.work.has_ready();
+
+        // One claim's error must not keep the other's deliveries from starting.
+        let mut outcome = Ok(());
+        for ((connection, request), result) in parts.iter().zip(results) {
+            outcome = outcome.and(match result {
+                Ok(batch) => self.finish_claim(connection, request, batch).await,
+                Err(failure) => self.isolate(failure, isolated.as_ref(), claim_duration),
+            });
+        }
+        outcome?;
+        if has_failed {
+            return Ok(true);
+        }
 
         if let Some(isolated) = isolated {
             self.state.isolation.readmit(isolated);
         }
-        self.state.isolation.report(&connection).await;
+        let (first_connection, _) = &parts[0];
+        self.state.isolation.report(first_connection).await;
 
-        connection.replan_if_slow(claim_duration).await;
+        for (connection, _) in &parts {
+            connection.replan_if_slow(claim_duration).await;
+        }
         self.state.backoff.reset();
         self.state.last_success = Some(began);
 
@@ -141,6 +158,24 @@ impl Claimer {
         Ok(true)
     }
 
+    /// Gives the request a session, or divides it between two if it has too many subscriptions for
+    /// one claim.
+    async fn assign_sessions(
+        &mut self,
+        request: ClaimRequest,
+        is_isolated: bool,
+    ) -> Result<Vec<(Arc<Connection>, ClaimRequest)>, StoreError> {
+        let first = self.sessions.first().await?;
+
+        if request.subscriptions.len() > MAX_SUBSCRIPTIONS
+            && !is_isolated
+            && let Some(second) = self.sessions.second().await
+        {
+            return Ok([first, second].into_iter().zip(request.split()).collect());
+        }
+        Ok(vec![(first, request)])
+    }
+
     /// Leaves the subscriptions of a failed claim out of the next regular claims. Returns the error
     /// instead if no single subscription can have caused it, as in a database outage.
     fn isolate(
@@ -154,7 +189,7 @@ impl Claimer {
             suspects,
             interrupted_commit,
         } = failure;
-        self.state.interrupted_commit = interrupted_commit;
+        self.state.interrupted_commits.extend(interrupted_commit);
         if suspects.is_empty() || !can_isolate(&error) {
             return Err(error.into());
         }
@@ -163,7 +198,7 @@ impl Claimer {
         if kind != FailureKind::Contended {
             // Reconnect, because the cause may be an outdated prepared statement, such as a
             // statement for a partition that was dropped.
-            self.database.close();
+            self.sessions.close();
 
             // If an isolated batch fails in the same way as before, leave readiness as it is,
             // because other claims may have succeeded in the meantime.
@@ -178,29 +213,42 @@ impl Claimer {
         Ok(())
     }
 
-    /// Puts the subscriptions that may have more to send back on the work list.
-    fn requeue_unfinished(&self, batch: &ClaimedBatch) {
+    /// Puts the subscriptions that may have more to send back on the work list. Returns those
+    /// that must wait for room in the script queue instead.
+    fn requeue_unfinished(&self, batch: &ClaimedBatch) -> Vec<SubscriptionId> {
+        let mut behind_scripts = Vec::new();
         for (subscription, revisit) in &batch.unfinished {
             match revisit {
                 Revisit::After(delay) => self.work.add_at(subscription, Instant::now() + *delay),
                 Revisit::AfterResult => self.work.add_after_result(subscription),
+                Revisit::AfterScripts => behind_scripts.push(subscription.clone()),
             }
         }
+        behind_scripts
     }
 
-    /// Prepares the subscriptions of a batch, and starts its attempts.
-    async fn start_attempts(
+    /// Schedules the next claims for the subscriptions of a batch, and starts its attempts.
+    async fn finish_claim(
         &mut self,
         connection: &Connection,
+        request: &ClaimRequest,
         mut batch: ClaimedBatch,
     ) -> Result<(), StoreError> {
-        let cache = &mut self.subscriptions;
+        if let Some(expected) = &request.expected
+            && batch.has_taken_from(&expected.subscription)
+        {
+            self.work.forget_result(&expected.subscription);
+        }
+        let behind_scripts = self.requeue_unfinished(&batch);
 
         // Even after an error, the batch must reach the starter, which then releases its claims.
+        let cache = &mut self.subscriptions;
         let reload_result = cache.reload_sources(connection, &mut batch).await;
         cache.update(connection, &mut batch, &self.limits).await;
         self.starter.start(batch, cache, &self.limits).await;
 
+        // Only now does the script queue count the new deliveries.
+        self.limits.script_queue.defer(behind_scripts);
         reload_result
     }
 
@@ -214,10 +262,13 @@ impl Claimer {
         let capacity = self.limits.slots.capacity();
         let work = match isolated {
             Some(isolated) => ReadyWork {
-                sources: Vec::new(),
                 subscriptions: isolated.subscriptions.clone(),
+                ..ReadyWork::default()
             },
-            None => self.work.take(capacity.budget.min(MAX_SUBSCRIPTIONS)),
+            None => {
+                let limit = MAX_SUBSCRIPTIONS * self.sessions.count();
+                self.work.take(capacity.budget.min(limit))
+            }
         };
 
         let is_idle = work.sources.is_empty() && work.subscriptions.is_empty();
@@ -238,33 +289,34 @@ impl Claimer {
             },
             sources: work.sources,
             subscriptions: work.subscriptions,
+            expected: work.expected,
             excluded: self.state.isolation.excluded().cloned().collect(),
             has_short_lock_timeout: self.state.isolation.needs_short_lock_timeout(),
             paused_sources: config.paused_sources.clone(),
             capacity,
             windows: self.limits.windows.clone(),
             script_queue: self.limits.script_queue.clone(),
+            promised_to_scripts: Arc::default(),
             max_lost_claims: config.push.max_lost_claims,
             max_body_bytes: bodies::inline_limit(config.push.concurrency),
         })
     }
 
-    /// If the outcome of the last commit is unknown, releases any claims that it has made.
+    /// Releases any claims of the commits whose outcome is unknown.
     async fn release_interrupted(&mut self) -> Result<(), StoreError> {
-        let Some(commit) = self.state.interrupted_commit.clone() else {
-            return Ok(());
-        };
+        while let Some(commit) = self.state.interrupted_commits.last() {
+            let connection = self.sessions.first().await?;
+            let count =
+                store::release_interrupted(&connection, &commit.subscriptions, &commit.tokens)
+                    .await?;
+            if count > 0 {
+                log::info!(claims = count; "returned the claims of an interrupted commit");
+            }
+            self.starter.metrics.released.inc_by(count as u64);
 
-        let connection = self.database.connection().await?;
-        let count =
-            store::release_interrupted(&connection, &commit.subscriptions, &commit.tokens).await?;
-        if count > 0 {
-            log::info!(claims = count; "returned the claims of an interrupted commit");
+            self.state.interrupted_commits.pop();
+            self.work.scan_now();
         }
-        self.starter.metrics.released.inc_by(count as u64);
-
-        self.state.interrupted_commit = None;
-        self.work.scan_now();
         Ok(())
     }
 
@@ -279,7 +331,7 @@ impl Claimer {
         self.state.isolation.readmit_all();
 
         if error.failure() != FailureKind::Contended {
-            self.database.close();
+            self.sessions.close();
             self.readiness
                 .fail(CLAIMS, format!("claiming failed: {error}"));
         }

@@ -8,5 +8,6 @@ pub mod filtering;
 pub mod isolation;
 pub mod plan;
 pub mod scan;
+pub mod sessions;
 pub mod start;
 pub mod status;

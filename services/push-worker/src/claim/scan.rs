@@ -56,8 +56,6 @@ async fn scan(pool: &Pool, config: &LiveConfig, work: &WorkList) -> Result<Durat
     let began = Instant::now();
 
     let subscriptions = store::with_work(&connection, &config.current().paused_sources).await?;
-    for id in &subscriptions {
-        work.add(id);
-    }
+    work.add_all(&subscriptions);
     Ok(began.elapsed())
 }

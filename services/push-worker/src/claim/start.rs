@@ -31,7 +31,7 @@ impl AttemptStarter {
     /// the recorder.
     pub async fn start(
         &self,
-        batch: ClaimedBatch,
+        mut batch: ClaimedBatch,
         subscriptions: &SubscriptionCache,
         limits: &Limits,
     ) {
@@ -46,8 +46,8 @@ impl AttemptStarter {
         metrics.claims.inc_by(batch.claims.len() as u64);
         metrics.reclaims.inc_by(reclaims.count() as u64);
 
-        for replaced in &batch.replacements {
-            metrics.replaced.add(&replaced.name, replaced.count as u64);
+        for keys in batch.unsettled.iter().filter(|keys| keys.replaced > 0) {
+            metrics.replaced.add(&keys.name, keys.replaced as u64);
         }
 
         let recheck = Arc::new(Recheck::new(
@@ -57,16 +57,10 @@ impl AttemptStarter {
             batch.confirmed_at,
         ));
 
-        for claim in &batch.claims {
+        for claim in std::mem::take(&mut batch.claims) {
             let deliverer = self.deliverer.clone();
             let reports = self.reports.clone();
-            let job = build_job(
-                claim.clone(),
-                &batch,
-                recheck.clone(),
-                subscriptions,
-                limits,
-            );
+            let job = build_job(claim, &batch, recheck.clone(), subscriptions, limits);
 
             self.tasks.spawn(async move {
                 let report = match job {

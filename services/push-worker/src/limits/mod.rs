@@ -11,8 +11,8 @@ use slots::Slots;
 use window::Windows;
 
 /// All limits of a worker. A claim stays within them, and each job that it starts counts against
-/// them.
-#[derive(Debug)]
+/// them. Cheap to clone.
+#[derive(Debug, Clone)]
 pub struct Limits {
     pub slots: Slots,
     pub windows: Windows,

@@ -92,23 +92,42 @@ impl ScriptQueue {
         }
     }
 
-    /// Returns how many deliveries a subscription may claim, up to `demand`. If it gets fewer than
-    /// `demand`, it is deferred, and put back on the work list once the queue has room.
+    /// Returns how many deliveries a subscription may claim, up to `demand`.
     ///
     /// `promised` is how many deliveries the same claim has already been allowed for other
     /// subscriptions.
     pub fn admit(&self, subscription: &SubscriptionId, demand: usize, promised: usize) -> usize {
-        let mut state = self.state.lock();
+        let state = self.state.lock();
         let room_in_allowance = state
             .max_waiting(subscription)
             .saturating_sub(state.waiting(subscription));
         let room_in_queue = self.limit.saturating_sub(state.total + promised);
-        let room = room_in_allowance.min(room_in_queue);
+        demand.min(room_in_allowance).min(room_in_queue)
+    }
 
-        if room < demand && !state.deferred.contains(subscription) {
-            state.deferred.push_back(subscription.clone());
+    /// Puts these subscriptions back on the work list once the queue has room for them.
+    pub fn defer(&self, subscriptions: Vec<SubscriptionId>) {
+        if subscriptions.is_empty() {
+            return;
         }
-        room.min(demand)
+
+        let mut state = self.state.lock();
+        for subscription in subscriptions {
+            if !state.deferred.contains(&subscription) {
+                state.deferred.push_back(subscription);
+            }
+        }
+        self.wake_deferred(&mut state);
+    }
+
+    fn wake_deferred(&self, state: &mut QueueState) {
+        let room = self.limit.saturating_sub(state.total);
+        for _ in 0..room {
+            let Some(subscription) = state.next_to_wake() else {
+                break;
+            };
+            self.work.add(&subscription);
+        }
     }
 
     /// Adds a delivery to the queue. The caller must have claimed no more than [`Self::admit`]
@@ -155,14 +174,7 @@ impl Drop for ScriptReservation {
         state.total -= 1;
         counts::decrement(&mut state.waiting, &self.subscription);
         self.queue.length.dec();
-
-        let room = self.queue.limit.saturating_sub(state.total);
-        for _ in 0..room {
-            let Some(subscription) = state.next_to_wake() else {
-                break;
-            };
-            self.queue.work.add(&subscription);
-        }
+        self.queue.wake_deferred(&mut state);
     }
 }
 
@@ -193,15 +205,25 @@ mod tests {
     }
 
     #[test]
+    fn subscription_is_listed_at_once_if_the_queue_has_emptied_during_its_claim() {
+        let work = Arc::new(WorkList::default());
+        let queue = ScriptQueue::new(4, work.clone(), Gauge::default());
+
+        queue.defer(vec!["a".into()]);
+
+        assert_eq!(work.take(10).subscriptions, [SubscriptionId::from("a")]);
+    }
+
+    #[test]
     fn subscriptions_take_turns_when_the_queue_is_full() {
         let work = Arc::new(WorkList::default());
         let queue = ScriptQueue::new(4, work.clone(), Gauge::default());
         let mut place = queue.enter(&"a".into());
 
-        assert_eq!(
-            ["b", "c", "b", "a"].map(|id| queue.admit(&id.into(), 1, 0)),
-            [0; 4]
-        );
+        let waiting = ["b", "c", "b", "a"].map(SubscriptionId::from);
+        assert!(waiting.iter().all(|id| queue.admit(id, 1, 0) == 0));
+        queue.defer(waiting.into());
+        assert!(!work.has_ready());
 
         for next in ["b", "c", "a"].map(SubscriptionId::from) {
             drop(place);

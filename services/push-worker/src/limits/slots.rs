@@ -97,6 +97,17 @@ impl ClaimCapacity {
         self.share(subscription, count).min(limit)
     }
 
+    /// Divides the capacity between two claims that run side by side.
+    pub fn split(&self) -> [Self; 2] {
+        [self.may_reclaim, false].map(|may_reclaim| Self {
+            budget: self.budget / 2,
+            free: self.free / 2,
+            more_for_unproven: self.more_for_unproven / 2,
+            may_reclaim,
+            ..self.clone()
+        })
+    }
+
     fn in_use_by(&self, subscription: &SubscriptionId) -> usize {
         self.slots_in_use.get(subscription).copied().unwrap_or(0)
     }
@@ -117,7 +128,17 @@ impl Slots {
 
     /// Whether any slot is free.
     pub fn has_capacity(&self) -> bool {
-        self.lock().total < self.total
+        self.free() > 0
+    }
+
+    /// The number of slots that deliveries hold.
+    pub fn used(&self) -> usize {
+        self.lock().total
+    }
+
+    /// The number of free slots, including reserved ones.
+    pub fn free(&self) -> usize {
+        self.total.saturating_sub(self.used())
     }
 
     /// Returns what the next claim may take.
@@ -167,6 +188,13 @@ impl Slots {
             subscription: subscription.clone(),
             kind,
         }
+    }
+}
+
+impl Slot {
+    /// Whether its subscription has no other slot in this worker.
+    pub fn is_only_one(&self) -> bool {
+        self.slots.lock().by_subscription.get(&self.subscription) == Some(&1)
     }
 }
 

@@ -4,14 +4,13 @@
 //! # Invariant: prompt recording
 //!
 //! An attempt is recorded as soon as it ends, without waiting for the other attempts of its claim,
-//! and with its own start time and duration. The only exception is a subscription with more
-//! deliveries queued for its script: a result may then wait up to 20 ms, so that several results
-//! share a commit.
+//! and with its own start time and duration. Only while no request waits for it, a result may wait
+//! up to 100 ms for others (`batching.rs`).
 
 use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
-use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Slot;
 use crate::metrics::Metrics;
+use crate::record::batching::ReportBatches;
 use crate::record::health::HealthUpdate;
 use crate::record::totals::AttemptCounter;
 use crate::store::{self, AttemptRecord, ClaimedDelivery, Receipt};
@@ -24,16 +23,9 @@ use hooks_push_api::Outcome;
 use hooks_telemetry::readiness::Readiness;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
 use uuid::Uuid;
-
-/// The maximum number of results in one transaction.
-const MAX_BATCH: usize = 500;
-/// How long a result may wait for more results of the same script, so that they share a commit. A
-/// small script runs about 30 times in this time.
-const SCRIPT_WAIT: Duration = Duration::from_millis(20);
 
 /// The name of the readiness condition that holds while results can be recorded. An unrecorded
 /// result keeps its slot, so a worker that cannot record soon cannot claim either.
@@ -108,24 +100,27 @@ impl Recorder {
     }
 
     /// Stores reports until all senders are dropped.
-    pub async fn run(mut self, mut reports: mpsc::Receiver<JobReport>, scripts: ScriptQueue) {
-        let mut inbox = Vec::new();
-        while reports.recv_many(&mut inbox, MAX_BATCH).await > 0 {
-            let more_reports = collect_while_scripts_are_busy(&mut inbox, &mut reports, &scripts);
-            let _ = timeout(SCRIPT_WAIT, more_reports).await;
-
-            self.write(std::mem::take(&mut inbox)).await;
+    pub async fn run(mut self, mut batches: ReportBatches) {
+        while let Some(reports) = batches.next().await {
+            self.write(reports).await;
         }
     }
 
     /// Stores a batch of reports, frees their slots, and wakes the claiming loop.
     async fn write(&mut self, reports: Vec<JobReport>) {
+        let early_claim = match reports.as_slice() {
+            [report] if report.can_overlap_with_claim() => {
+                self.work.add_before_result(report.subscription())
+            }
+            _ => None,
+        };
+
         let subscriptions: HashSet<&SubscriptionId> =
             reports.iter().map(JobReport::subscription).collect();
         let subscriptions: Vec<SubscriptionId> = subscriptions.into_iter().cloned().collect();
         let with_work: HashSet<SubscriptionId> = reports
             .iter()
-            .filter(|report| report.may_make_claimable())
+            .filter(|report| report.may_make_claimable() && early_claim.is_none())
             .map(JobReport::subscription)
             .cloned()
             .collect();
@@ -139,10 +134,11 @@ impl Recorder {
         // The slots must be free before the claiming loop wakes up.
         drop(groups);
         self.readiness.pass(RESULTS);
-        for subscription in &with_work {
-            self.work.add(subscription);
-        }
+        self.work.add_all(&with_work);
         self.work.note_results(subscriptions);
+        if let Some(recorded) = early_claim {
+            recorded.cancel();
+        }
     }
 
     async fn write_groups(&mut self, groups: &mut GroupedReports) {
@@ -401,31 +397,6 @@ impl Recorder {
         }
 
         self.backoff.wait().await;
-    }
-}
-
-/// Adds further reports to a batch, for as long as waiting for them delays no request.
-///
-/// A script finishes deliveries one at a time, so each result would otherwise get its own commit.
-/// Waiting costs nothing while the script still has enough to do, which here means that more
-/// deliveries are queued for it than the batch has results.
-async fn collect_while_scripts_are_busy(
-    batch: &mut Vec<JobReport>,
-    reports: &mut mpsc::Receiver<JobReport>,
-    scripts: &ScriptQueue,
-) {
-    loop {
-        let can_wait = batch
-            .iter()
-            .all(|report| scripts.waiting(report.subscription()) > batch.len());
-        if !can_wait {
-            return;
-        }
-
-        match reports.recv().await {
-            Some(report) => batch.push(report),
-            None => return,
-        }
     }
 }
 

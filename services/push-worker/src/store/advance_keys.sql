@@ -6,8 +6,8 @@
 -- the key as changed again, so that the next run chooses the new head.
 --
 -- With `debounce`, the newest delivery of a key also replaces older ones (invariant
--- "the newest event wins"). Returns the number of replaced deliveries for each subscription that
--- has any.
+-- "the newest event wins"). Returns a row for each subscription with a key that needs another run,
+-- because it has lost its head or has replaced deliveries, with the number of those deliveries.
 --
 -- The transaction must have locked the subscriptions' cursor rows in an earlier statement, so that
 -- this statement sees all their deliveries. To prevent deadlocks, it locks deliveries in the same
@@ -38,7 +38,8 @@ key_changes as materialized (
             when queue.is_waiting[1]
                 or queue.states[1] = 'pending' and queue.sequences[2] < queue.sequences[1]
             then queue.ids[1]
-        end as delivery_id
+        end as delivery_id,
+        not queue.is_waiting[1] as has_head
     from (select distinct subscription_id, key_hash from removed) changed_key
     cross join lateral (
         select array_agg(id) as ids, array_agg(state) as states, array_agg(sequence) as sequences,
@@ -71,7 +72,7 @@ changed_deliveries as (
 
 select subscription_id,
     (select name from hooks_relay.subscriptions where id = subscription_id),
-    sum(replaced) as count
+    sum(replaced) as replaced
 from key_changes
-where replaced > 0
+where replaced > 0 or has_head and delivery_id is not null
 group by subscription_id

@@ -30,7 +30,7 @@ batch as materialized (
         -- An ordered subscription gets a new delivery only when all earlier deliveries have
         -- finished (see claim_oldest.sql).
         and (not plan.ordered
-            or (select id from hooks_relay.oldest_open_delivery(plan.subscription_id)) is null)
+            or (select is_open from hooks_relay.any_open_delivery(plan.subscription_id)) is null)
 ),
 
 -- Moves each cursor to the last of these events, and deducts the events from the rate limit.
@@ -38,12 +38,7 @@ charged as (
     update hooks_relay.subscription_cursors cursor_row
     set cursor = greatest(batch.cursor, coalesce(
             batch.sequences[batch.count],
-            -- If the day has no more events, the cursor moves to just before the next day.
-            (select min(first_sequence) - 1 from hooks_relay.event_days
-             where source = batch.source and day > $day::date and first_sequence > batch.cursor),
-            -- Without a next day, it moves to the source's head. That skips no event, because a
-            -- snapshot that shows a head also shows all events up to that head.
-            (select last_sequence from hooks_relay.source_heads where source = batch.source))),
+            hooks_relay.cursor_after_day(batch.source, $day, batch.cursor))),
         last_claimed_at = statement_timestamp(),
         last_new_at = clock_timestamp(),
         window_full_at = case when batch.count >= free_window then now() else window_full_at end,

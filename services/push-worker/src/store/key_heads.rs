@@ -23,14 +23,14 @@ use super::{ADVANCE_KEYS, Error, read_rows};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_postgres::{Connection, FromRow, query};
 
-/// How many deliveries of a subscription were replaced by newer ones while its keys were advanced
-/// (invariant "the newest event wins").
+/// A subscription whose ordering keys the next claim must advance further.
 #[derive(Debug, FromRow)]
-pub struct Replacements {
+pub struct UnsettledKeys {
     pub subscription_id: SubscriptionId,
     /// The name of the subscription.
     pub name: String,
-    pub count: i64,
+    /// How many of its deliveries were replaced by newer ones (invariant "the newest event wins").
+    pub replaced: i64,
 }
 
 /// `advance_keys.sql` with its parameters, ready to be sent.
@@ -75,16 +75,19 @@ impl KeyAdvance {
         &self,
         connection: &Connection,
         protocol: i32,
-    ) -> Result<Vec<Replacements>, Error> {
+    ) -> Result<Vec<UnsettledKeys>, Error> {
         let query = query!(ADVANCE_KEYS {
             protocol,
             subscription_ids: self.subscription_ids,
             debounced_ids: self.debounced_ids,
         });
 
-        // Run the statement twice: if the first run removes the head of a key, the second run
-        // chooses the new head. Checking whether the second run is needed would cost more than
-        // running it.
+        if self.debounced_ids.is_empty() {
+            return connection.list(query).await;
+        }
+
+        // A run that replaces deliveries of a key leaves its head as it is, even a wrong one. The
+        // second run corrects that before the claim can take it.
         let (first, second) = tokio::join!(
             biased;
             connection.rows(query),

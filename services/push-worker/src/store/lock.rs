@@ -7,6 +7,7 @@ use hooks_core::event::delivery::SubscriptionId;
 use hooks_core::timing::day::Day;
 use hooks_postgres::{Connection, FromRow, query};
 use hooks_push_api::WindowReason;
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
@@ -23,6 +24,8 @@ pub struct LockRequest<'a> {
     /// a filter nor an ordering key.
     pub sources: &'a [String],
     pub subscriptions: &'a [SubscriptionId],
+    /// A requested subscription to lock even if it has no work yet (`work/list.rs`).
+    pub expected: Option<&'a SubscriptionId>,
     /// The subscriptions to leave out, even if they or their sources are requested.
     pub excluded: &'a [SubscriptionId],
     pub paused_sources: &'a [String],
@@ -47,7 +50,7 @@ pub struct SearchLimits {
 }
 
 /// The requested subscriptions that have work.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct LockOutcome {
     pub locked: Vec<LockedSubscription>,
     /// The subscriptions that exceeded the limit, or that another transaction had locked.
@@ -181,6 +184,7 @@ pub async fn lock(
         protocol: request.protocol,
         sources: request.sources,
         subscription_ids: request.subscriptions,
+        expected_id: request.expected,
         excluded_ids: request.excluded,
         paused_sources: request.paused_sources,
         max_subscriptions: request.limit,
@@ -190,17 +194,22 @@ pub async fn lock(
         max_waiting: request.search.max_open_deliveries,
     });
 
-    let mut selection = LockOutcome::default();
-    for row in connection.rows(query).await? {
-        let measured_at: Option<OffsetDateTime> = row.try_get("measured_at")?;
-        if measured_at.is_some() {
-            let subscription = LockedSubscription::try_from_row(&row)?;
-            selection.locked.push(subscription);
-        } else {
-            selection.skipped.push(row.try_get("id")?);
+    let rows = connection.rows(query).await?;
+    let mut with_work: Vec<SubscriptionId> = Vec::new();
+    let mut locked = Vec::new();
+    for row in &rows {
+        if let Some(ids) = row.try_get("with_work")? {
+            with_work = ids;
+        }
+        if row.try_get::<_, Option<&str>>("id")?.is_some() {
+            locked.push(LockedSubscription::try_from_row(row)?);
         }
     }
-    Ok(selection)
+
+    let locked_ids: HashSet<&SubscriptionId> = locked.iter().map(|locked| &locked.id).collect();
+    let mut skipped = with_work;
+    skipped.retain(|id| !locked_ids.contains(id));
+    Ok(LockOutcome { locked, skipped })
 }
 
 /// Measures a subscription again, after the claim has changed its deliveries.

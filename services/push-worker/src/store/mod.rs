@@ -44,7 +44,7 @@ pub use health::{
     FailingSubscription, HealthSummary, LastFailure, list_longest_failing, record_lost_responses,
     report_stopped_evaluation, save_windows, update_health,
 };
-pub use key_heads::{KeyAdvance, Replacements};
+pub use key_heads::{KeyAdvance, UnsettledKeys};
 pub use lock::{LockOutcome, LockRequest, LockedSubscription, SearchLimits, lock, measure};
 pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{AttemptRecord, Receipt, record};

@@ -21,6 +21,7 @@ mod maintenance_of_push;
 mod ordering_keys;
 mod outages;
 mod outcomes;
+mod overlap;
 mod probes;
 mod processes;
 mod random_stories;

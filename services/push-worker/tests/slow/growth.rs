@@ -178,6 +178,7 @@ async fn rows_read_by_lock(
     connection.batch_execute("begin").await.expect("begin");
     let before = rows_read().await;
     let lock = LockRequest {
+        expected: None,
         excluded: &[],
         protocol: PROTOCOL_VERSION,
         sources,

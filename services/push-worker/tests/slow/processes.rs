@@ -304,6 +304,7 @@ async fn nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
         let transaction = Transaction::begin(&connection).await.expect("begin");
         let sources = &[SOURCE.to_owned()];
         let lock = LockRequest {
+            expected: None,
             excluded: &[],
             protocol: PROTOCOL_VERSION,
             sources,

@@ -485,6 +485,8 @@ pub fn claim_request(budget: usize) -> ClaimRequest {
         },
         windows: Windows::default(),
         script_queue: ScriptQueue::new(1024, Arc::default(), Default::default()),
+        promised_to_scripts: Arc::default(),
+        expected: None,
         excluded: Vec::new(),
         has_short_lock_timeout: false,
         max_lost_claims: 10,

@@ -291,6 +291,8 @@ pub enum Revisit {
     After(Duration),
     /// When one of its requests has ended.
     AfterResult,
+    /// When the script queue has room for it.
+    AfterScripts,
 }
 
 /// Says when to look at a subscription again after a claim. If the list has several entries, the
@@ -305,9 +307,8 @@ pub fn revisits(
         return Vec::new();
     }
 
-    // The script queue itself puts this subscription back on the work list once it has room.
     if quota.is_limited_by_script && taken.deliveries >= quota.slots {
-        return Vec::new();
+        return vec![Revisit::AfterScripts];
     }
 
     match revisit_delay(subscription, quota, taken) {

@@ -478,6 +478,7 @@ fn no_plan_exceeds_its_room_or_stalls_or_spins() {
         let returns = revisits.iter().any(|revisit| match revisit {
             Revisit::After(_) => true,
             Revisit::AfterResult => gets_a_result,
+            Revisit::AfterScripts => QUOTA.is_limited_by_script,
         });
         assert!(
             taken.deliveries == work || returns,

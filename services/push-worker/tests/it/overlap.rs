@@ -1,0 +1,127 @@
+//! What a worker does at the same time: a claim beside a result, and two claims side by side.
+
+use crate::support::credentials::subscribe;
+use crate::support::keyed::sequence_and_attempt;
+use crate::support::rig::{Rig, Worker};
+use hooks_testkit::gate::Gate;
+use hooks_testkit::proxy::{At, Cut, Proxy};
+use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::{TIMEOUT, until};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// More than two claims take.
+const MANY: usize = 300;
+
+async fn proxy_for(rig: &Rig) -> Proxy {
+    Proxy::to_database(&rig.db.url_for("push_worker")).await
+}
+
+async fn start_behind(rig: &Rig, proxy: &Proxy, push: &str) -> Worker {
+    let mut config = rig.config(push);
+    config.common.database_url = proxy.url(&rig.db.url_for("push_worker")).into();
+    rig.start(config, |dependencies| dependencies).await
+}
+
+#[tokio::test]
+async fn claim_that_begins_before_the_result_sends_nothing_without_it() {
+    for settings in [json!({"ordered": true}), json!({"ordering_key": "key"})] {
+        let rig = Rig::new().await;
+        let receiver = Receiver::start().await;
+        subscribe(&rig, "one", &receiver.url("/"), settings.clone()).await;
+        for _ in 0..5 {
+            rig.event(br#"{"key":1}"#, &[]).await;
+        }
+
+        let proxy = proxy_for(&rig).await;
+        let gate = Gate::closed();
+        let recording = proxy.pause_when(At::statement("store::RECORD_OWNED"), gate.clone());
+        let claims = proxy.count(At::statement("store::CONFIRM"));
+        let worker = start_behind(&rig, &proxy, "").await;
+
+        recording.wait(TIMEOUT).await;
+        until(TIMEOUT, "a second claim", async || claims.fired() >= 2).await;
+        assert_eq!(rig.count("processing").await, 1, "{settings}");
+        assert_eq!(receiver.requests().len(), 1, "{settings}");
+
+        gate.open();
+        let requests = receiver.wait_for(5, TIMEOUT).await;
+        worker.stop().await;
+        let sent: Vec<_> = requests.iter().map(sequence_and_attempt).collect();
+        assert_eq!(sent, [(1, 1), (2, 1), (3, 1), (4, 1), (5, 1)], "{settings}");
+    }
+}
+
+/// Sends one event to many subscriptions, each of which must get it once.
+async fn fan_out(push: &str, cut: Option<Cut>) {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    for number in 0..MANY {
+        let name = format!("s{number}");
+        rig.subscribe(&name, &receiver.url(&format!("/{name}")))
+            .await;
+    }
+    rig.events(1).await;
+
+    let proxy = proxy_for(&rig).await;
+    let interrupted = cut.map(|cut| proxy.cut_when(At::statement("commit"), cut));
+    let worker = start_behind(&rig, &proxy, push).await;
+    until(TIMEOUT, "all deliveries", async || {
+        rig.count("delivered").await == MANY as i64
+    })
+    .await;
+
+    worker.stop().await;
+
+    let requests = receiver.requests();
+    let paths: BTreeSet<&str> = requests.iter().map(|request| request.path()).collect();
+    assert_eq!((requests.len(), paths.len()), (MANY, MANY));
+    assert!(interrupted.is_none_or(|trip| trip.fired() == 1));
+}
+
+#[tokio::test]
+async fn worker_with_few_connections_serves_all_subscriptions() {
+    fan_out("max_connections: 5", None).await;
+}
+
+#[tokio::test]
+async fn claim_goes_on_when_the_commit_beside_it_is_interrupted() {
+    for cut in [Cut::Before, Cut::AfterResponse] {
+        fan_out("", Some(cut)).await;
+    }
+}
+
+#[tokio::test]
+async fn two_claims_run_side_by_side_within_the_capacity_of_the_worker() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let responses = Gate::closed();
+    receiver.respond("/", Script::status(200).after(responses.clone()));
+    for number in 0..MANY {
+        rig.subscribe(&format!("s{number}"), &receiver.url("/"))
+            .await;
+    }
+    rig.run("update subscription_cursors set last_attempt_succeeded = true")
+        .await;
+    rig.events(3).await;
+
+    let proxy = proxy_for(&rig).await;
+    let claims = Gate::closed();
+    proxy.pause_when(At::statement("store::FAN_OUT").always(), claims.clone());
+    let worker = start_behind(&rig, &proxy, "concurrency: 400").await;
+
+    until(TIMEOUT, "two claims", async || claims.waiting() == 2).await;
+    claims.open();
+
+    receiver.wait_for(400, TIMEOUT).await;
+    assert_eq!(rig.count("processing").await, 400);
+    responses.open();
+    until(TIMEOUT, "all deliveries", async || {
+        rig.count("delivered").await == 3 * MANY as i64
+    })
+    .await;
+    worker.stop().await;
+
+    assert_eq!(receiver.requests().len(), 3 * MANY);
+    assert!(receiver.peak_in_flight() <= 400);
+}
