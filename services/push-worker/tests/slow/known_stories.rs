@@ -52,6 +52,23 @@ async fn request_may_come_before_the_first_step_of_a_bulk_retry() {
 }
 
 #[tokio::test]
+async fn bulk_retry_skips_a_delivery_with_a_new_late_attempt() {
+    let take_over = [
+        Run(Claim(0, 1)),
+        Run(LoseLeases(0)),
+        Run(Work(1, LastError)),
+    ];
+    let retry = Act(RetryAll, vec![Record(0, Accepted)]);
+    play(10, 1, &[&take_over[..], &[retry]].concat()).await;
+}
+
+#[tokio::test]
+async fn event_that_replaces_a_delivery_before_its_retry_keeps_the_period() {
+    let retry = Act(Retry(0), vec![Work(0, Accepted)]);
+    play(10, 1, &[SUCCEED, EVENT, retry, SUCCEED]).await;
+}
+
+#[tokio::test]
 async fn replay_repeats_a_delivery_that_ends_before_its_step() {
     let replay = Act(Replay(0), vec![Work(0, Accepted)]);
     play(10, 1, &[FAIL, Wait(5), replay]).await;

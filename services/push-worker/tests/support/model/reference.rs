@@ -125,6 +125,11 @@ impl Event {
         )
     }
 
+    fn allow_now(&mut self) {
+        self.cycle.due.earliest = 0;
+        self.cycle.retry_after.earliest = 0;
+    }
+
     fn is_in_flight(&self) -> bool {
         matches!(self.state, State::Claimed(_)) && self.has_lease
     }
@@ -398,6 +403,11 @@ impl Reference {
     ) -> Checked {
         let has_succeeded = response == Response::Accepted;
         self.events[index].requests.add(has_succeeded);
+        // ADR 66: "A retry skips a delivery that has been tried since the start", also late.
+        if matches!(self.action, Some(Action::Retry(_) | Action::RetryAll)) {
+            self.events[index].awaits_action = false;
+            self.events[index].is_named = false;
+        }
 
         let is_owner = self.events[index].state == State::Claimed(token);
         self.require(
@@ -555,10 +565,6 @@ impl Reference {
     fn apply(&mut self, action: Action, index: usize) {
         let event = &mut self.events[index];
         let is_pending = event.state == State::Pending;
-        let due_now = Cycle {
-            tries: event.cycle.tries,
-            ..Cycle::default()
-        };
 
         match action {
             Action::Erase(_) | Action::EraseAll(_) => {
@@ -567,11 +573,11 @@ impl Reference {
                 event.is_erased = true;
                 event.key = None;
             }
-            Action::Retry(_) if is_pending && self.is_active => event.cycle = due_now,
+            // It may be due from now on, and must be once the action has ended.
+            Action::Retry(_) if is_pending && self.is_active => event.allow_now(),
             // A replacement that waits for its receiver counts as a retry.
             Action::RetryAll | Action::Resume if event.cycle.retry_after.latest > 0 => {
-                event.cycle.due.earliest = 0;
-                event.cycle.retry_after.earliest = 0;
+                event.allow_now();
             }
             _ => {}
         }
@@ -611,9 +617,15 @@ impl Reference {
     }
 
     pub fn end_action(&mut self) -> Checked {
-        self.action = None;
+        let has_retried = matches!(self.action.take(), Some(Action::Retry(_))) && self.is_active;
         self.has_begun = false;
         for event in &mut self.events {
+            if has_retried && event.is_named && event.state == State::Pending {
+                event.cycle = Cycle {
+                    tries: event.cycle.tries,
+                    ..Cycle::default()
+                };
+            }
             event.is_named = false;
         }
 
