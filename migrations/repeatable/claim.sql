@@ -39,7 +39,7 @@ begin
 end
 $$;
 
--- The first day on which a source's events have sequences above `after_sequence` only.
+-- The first day of a source that begins after `after_sequence`.
 create or replace function hooks_relay.first_day_after(of_source text, after_sequence bigint)
     returns date
     language plpgsql stable as $$

@@ -69,9 +69,10 @@ select
         subscription.xmin,
         coalesce(source_row.xmin, '0'),
         coalesce(secrets.xmin, '0'),
-        -- A previous secret ends without a change to any row.
+        -- Previous secrets end without a change to any row.
+        subscription.previous_secret_until > statement_timestamp(),
         case
-            when subscription.previous_secret_until > statement_timestamp()
+            when subscription.older_secrets_until <> '{}'
             then hooks_relay.count_future_times(subscription.older_secrets_until)
         end,
         rotation.is_pending

@@ -12,7 +12,7 @@ use crate::claim::start::AttemptStarter;
 use crate::limits::{Limits, bodies};
 use crate::store::{self, LeaseTerms, LockedSubscription};
 use crate::work::identity::WorkerIdentity;
-use crate::work::list::{ReadyWork, WorkList};
+use crate::work::list::{ExpectedResult, ReadyWork, WorkList};
 use futures_util::future::join_all;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_net::backoff::Backoff;
@@ -97,8 +97,8 @@ impl Claimer {
         Ok(has_claimed)
     }
 
-    /// Claims once and starts the deliveries. Returns false if there is nothing to look at or no
-    /// capacity.
+    /// Makes one claim, or two side by side, and starts the deliveries. Returns false if there is
+    /// nothing to look at or no capacity.
     async fn try_claim(&mut self, isolated: Option<IsolatedBatch>) -> Result<bool, StoreError> {
         self.release_interrupted().await?;
         self.subscriptions.adopt_config();
@@ -234,10 +234,13 @@ impl Claimer {
         request: &ClaimRequest,
         mut batch: ClaimedBatch,
     ) -> Result<(), StoreError> {
-        if let Some(expected) = &request.expected
-            && batch.has_taken_from(&expected.subscription)
-        {
-            self.work.forget_result(&expected.subscription);
+        if let Some(ExpectedResult { subscription, .. }) = &request.expected {
+            if batch.has_taken_from(subscription) {
+                self.work.forget_result(subscription);
+            } else {
+                // The claim may have come too early, or found the subscription locked.
+                self.work.add_after_result(subscription);
+            }
         }
         let behind_scripts = self.requeue_unfinished(&batch);
 

@@ -94,7 +94,7 @@ impl ScriptQueue {
 
     /// Returns how many deliveries a subscription may claim, up to `demand`.
     ///
-    /// `promised` is how many deliveries the same claim has already been allowed for other
+    /// `promised` is how many deliveries the running claims have already been allowed for other
     /// subscriptions.
     pub fn admit(&self, subscription: &SubscriptionId, demand: usize, promised: usize) -> usize {
         let state = self.state.lock();

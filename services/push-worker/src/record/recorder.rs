@@ -22,6 +22,7 @@ use hooks_postgres::{Connection, FailureKind, ReconnectingConnection, StoreError
 use hooks_push_api::Outcome;
 use hooks_telemetry::readiness::Readiness;
 use std::collections::{HashMap, HashSet};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::mpsc;
@@ -101,8 +102,19 @@ impl Recorder {
 
     /// Stores reports until all senders are dropped.
     pub async fn run(mut self, mut batches: ReportBatches) {
-        while let Some(reports) = batches.next().await {
+        // Connect before the first result. If the server has no connection left by then, the worker
+        // would send events that it cannot record. `write` reports a failure, and tries again.
+        let mut next = {
+            let mut first = pin!(batches.next());
+            tokio::select! {
+                reports = &mut first => reports,
+                _ = self.database.connection() => first.await,
+            }
+        };
+
+        while let Some(reports) = next {
             self.write(reports).await;
+            next = batches.next().await;
         }
     }
 

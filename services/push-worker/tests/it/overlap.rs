@@ -125,3 +125,30 @@ async fn two_claims_run_side_by_side_within_the_capacity_of_the_worker() {
     assert_eq!(receiver.requests().len(), 3 * MANY);
     assert!(receiver.peak_in_flight() <= 400);
 }
+
+#[tokio::test]
+async fn new_worker_delivers_although_the_server_refuses_further_connections() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    for number in 0..MANY {
+        rig.subscribe(&format!("s{number}"), &receiver.url("/"))
+            .await;
+    }
+    let worker = rig.worker("").await;
+
+    // The claims and the results have their sessions.
+    let sessions = "select count(*) filter (where query ~ '^(rollback|/\\* store::LOCK )') > 0
+            and count(*) filter (where query like '%set enable_seqscan = off%') > 0
+        from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()";
+    rig.db.wait_for(sessions, "t").await;
+    let refuse = format!("alter database {} connection limit 0", rig.db.name());
+    rig.run(&refuse).await;
+
+    rig.events(1).await;
+    until(TIMEOUT, "all results", async || {
+        rig.count("delivered").await == MANY as i64
+    })
+    .await;
+    worker.stop().await;
+    assert_eq!(receiver.requests().len(), MANY);
+}
