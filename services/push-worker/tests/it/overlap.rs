@@ -2,7 +2,9 @@
 
 use crate::support::credentials::subscribe;
 use crate::support::keyed::sequence_and_attempt;
-use crate::support::rig::{Rig, Worker};
+use crate::support::rig::{Rig, SOURCE, Worker, settings_context};
+use hooks_inspector_domain::push::subscriptions;
+use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Cut, Proxy};
 use hooks_testkit::receiver::{Receiver, Script};
@@ -12,6 +14,19 @@ use std::collections::BTreeSet;
 
 /// More than two claims take.
 const MANY: usize = 300;
+
+/// Each subscription has a path of its own.
+async fn subscribe_many(rig: &Rig, receiver: &Receiver) {
+    let operator = rig.operator().await;
+    let context = settings_context();
+
+    for number in 0..MANY {
+        let url = receiver.url(&format!("/{number}"));
+        let new = NewSubscription::new(&format!("s{number}"), SOURCE, &url);
+        let created = subscriptions::create(&operator, &context, &new).await;
+        created.expect("a subscription");
+    }
+}
 
 async fn proxy_for(rig: &Rig) -> Proxy {
     Proxy::to_database(&rig.db.url_for("push_worker")).await
@@ -56,11 +71,7 @@ async fn claim_that_begins_before_the_result_sends_nothing_without_it() {
 async fn fan_out(push: &str, cut: Option<Cut>) {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    for number in 0..MANY {
-        let name = format!("s{number}");
-        rig.subscribe(&name, &receiver.url(&format!("/{name}")))
-            .await;
-    }
+    subscribe_many(&rig, &receiver).await;
     rig.events(1).await;
 
     let proxy = proxy_for(&rig).await;
@@ -96,11 +107,8 @@ async fn two_claims_run_side_by_side_within_the_capacity_of_the_worker() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let responses = Gate::closed();
-    receiver.respond("/", Script::status(200).after(responses.clone()));
-    for number in 0..MANY {
-        rig.subscribe(&format!("s{number}"), &receiver.url("/"))
-            .await;
-    }
+    receiver.respond_elsewhere(Script::status(200).after(responses.clone()));
+    subscribe_many(&rig, &receiver).await;
     rig.run("update subscription_cursors set last_attempt_succeeded = true")
         .await;
     rig.events(3).await;
@@ -130,17 +138,14 @@ async fn two_claims_run_side_by_side_within_the_capacity_of_the_worker() {
 async fn new_worker_delivers_although_the_server_refuses_further_connections() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    for number in 0..MANY {
-        rig.subscribe(&format!("s{number}"), &receiver.url("/"))
-            .await;
-    }
+    subscribe_many(&rig, &receiver).await;
     let worker = rig.worker("").await;
 
     // The claims and the results have their sessions.
     let sessions = "select count(*) filter (where query ~ '^(rollback|/\\* store::LOCK )') > 0
             and count(*) filter (where query like '%set enable_seqscan = off%') > 0
         from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()";
-    rig.db.wait_for(sessions, "t").await;
+    rig.db.wait_for(sessions, "true").await;
     let refuse = format!("alter database {} connection limit 0", rig.db.name());
     rig.run(&refuse).await;
 
