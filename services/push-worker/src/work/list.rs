@@ -58,6 +58,8 @@ struct WorkItems {
     awaiting_result: HashSet<SubscriptionId>,
     /// The subscriptions for which a request has ended since the last claim began.
     with_new_result: HashSet<SubscriptionId>,
+    /// The subscriptions that the current claim has taken from the list.
+    in_claim: HashSet<SubscriptionId>,
     expected: Option<ExpectedResult>,
 }
 
@@ -181,8 +183,10 @@ impl WorkList {
             .map(|(_, id)| id.clone())
             .collect();
 
+        items.in_claim.clear();
         for id in &subscriptions {
             items.subscriptions.remove(id);
+            items.in_claim.insert(id.clone());
         }
         let is_taken = |result: &mut ExpectedResult| subscriptions.contains(&result.subscription);
         ReadyWork {
@@ -197,11 +201,14 @@ impl WorkList {
         self.earliest_time().is_some_and(|at| at <= Instant::now())
     }
 
-    /// Whether any of these subscriptions is listed, or waits for a result.
+    /// Whether any of these subscriptions is listed, is being claimed, or waits for a result.
     pub fn has_any<'a>(&self, mut subscriptions: impl Iterator<Item = &'a SubscriptionId>) -> bool {
         let items = self.lock();
-        subscriptions
-            .any(|id| items.subscriptions.contains_key(id) || items.awaiting_result.contains(id))
+        subscriptions.any(|id| {
+            items.subscriptions.contains_key(id)
+                || items.in_claim.contains(id)
+                || items.awaiting_result.contains(id)
+        })
     }
 
     /// Waits until the list changes. With free slots (`has_capacity`), the wait also ends when the
