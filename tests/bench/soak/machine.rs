@@ -1,5 +1,5 @@
 //! Measures the speed of the machine itself. Shared cores slow down when their neighbours are busy,
-//! and a rising latency then says nothing about the relay.
+//! which can raise the latencies too.
 
 use crate::report::median;
 use std::collections::BTreeMap;
