@@ -128,6 +128,7 @@ fn finish(
         claim: job.claim,
         subscription: job.subscription,
         was_healthy: job.was_healthy,
+        claim_began: job.claim_began,
         pending_sample,
         slot: job.slot,
     }

@@ -20,6 +20,8 @@ pub struct Job {
     pub subscription: Arc<PreparedSubscription>,
     /// Whether the subscription had no recent failures at the time of the claim.
     pub was_healthy: bool,
+    /// When this worker began the claim.
+    pub claim_began: Instant,
     pub fetched: Arc<FetchedEvent>,
     /// The time of the claim, by the database's clock.
     pub claimed_at: OffsetDateTime,
@@ -125,6 +127,8 @@ pub struct FinishedAttempt {
     pub subscription: Arc<PreparedSubscription>,
     /// Whether the subscription had no recent failures at the time of the claim.
     pub was_healthy: bool,
+    /// When this worker began the claim.
+    pub claim_began: Instant,
     /// Reports the result to the subscription's window. None if no request was sent, or if the
     /// subscription is ordered.
     pub pending_sample: Option<PendingSample>,

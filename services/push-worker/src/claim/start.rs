@@ -121,6 +121,7 @@ fn build_job(
     Ok(Job {
         subscription: subscription.clone(),
         was_healthy: locked.is_healthy(),
+        claim_began: batch.started_at,
         fetched: fetched.clone(),
         claimed_at: locked.read_at,
         lease_until: batch.started_at + subscriptions.config().push.lease,

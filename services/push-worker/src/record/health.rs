@@ -19,9 +19,9 @@ use hooks_http1::destination::origin;
 use hooks_postgres::{Connection, Pool, StoreError};
 use hooks_push_api::{ErrorKind, Outcome};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
 /// The type of the event about deliveries that failed permanently.
@@ -51,13 +51,40 @@ pub struct HealthUpdate {
     has_lost_action: bool,
 }
 
-impl HealthUpdate {
+/// When each subscription last failed in this worker, until it succeeds again.
+///
+/// Health is stored a moment after its attempt, so a claim in between still finds the subscription
+/// healthy. Its success would count as no change, and the subscription would then stay failing.
+#[derive(Debug, Default)]
+pub struct LastFailures(HashMap<SubscriptionId, Instant>);
+
+impl LastFailures {
     /// Creates the update for an attempt. Returns None if nothing changes, because a healthy
     /// receiver accepted the event.
-    pub fn new(attempt: &FinishedAttempt, receipt: &Receipt) -> Option<Self> {
+    pub fn update_for(
+        &mut self,
+        attempt: &FinishedAttempt,
+        receipt: &Receipt,
+    ) -> Option<HealthUpdate> {
+        let subscription = &attempt.claim.subscription;
+        let failed_at = self.0.get(subscription);
+        let follows_failure = failed_at.is_some_and(|at| *at <= attempt.claim_began);
+        let update = HealthUpdate::new(attempt, receipt, attempt.was_healthy && !follows_failure)?;
+
+        match update.outcome {
+            Some(Outcome::Succeeded) => self.0.remove(subscription),
+            Some(_) => self.0.insert(subscription.clone(), attempt.ended_at),
+            None => None,
+        };
+        Some(update)
+    }
+}
+
+impl HealthUpdate {
+    fn new(attempt: &FinishedAttempt, receipt: &Receipt, was_healthy: bool) -> Option<Self> {
         let claim = &attempt.claim;
         let result = &attempt.record.result;
-        let stays_healthy = result.is_success() && attempt.was_healthy;
+        let stays_healthy = result.is_success() && was_healthy;
         if stays_healthy && !result.has_lost_action {
             return None;
         }

@@ -11,7 +11,7 @@ use crate::attempt::job::{FinishedAttempt, JobReport, SkipReason};
 use crate::limits::slots::Slot;
 use crate::metrics::Metrics;
 use crate::record::batching::ReportBatches;
-use crate::record::health::HealthUpdate;
+use crate::record::health::{HealthUpdate, LastFailures};
 use crate::record::totals::AttemptCounter;
 use crate::store::{self, AttemptRecord, ClaimedDelivery, Receipt};
 use crate::work::identity::WorkerIdentity;
@@ -68,6 +68,7 @@ pub struct Recorder {
     database: ReconnectingConnection,
     work: Arc<WorkList>,
     health: mpsc::Sender<HealthUpdate>,
+    last_failures: LastFailures,
     metrics: Metrics,
     readiness: Readiness,
     backoff: Backoff,
@@ -88,6 +89,7 @@ impl Recorder {
             database,
             work,
             health,
+            last_failures: LastFailures::default(),
             metrics,
             readiness,
             backoff: Backoff::default(),
@@ -209,7 +211,7 @@ impl Recorder {
                 Some(receipt) => {
                     self.log_owned(attempt, &receipt);
                     attempt.update_window();
-                    health_updates.extend(HealthUpdate::new(attempt, &receipt));
+                    health_updates.extend(self.last_failures.update_for(attempt, &receipt));
                 }
             }
         }
