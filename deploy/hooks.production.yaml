@@ -1,4 +1,4 @@
-# yaml-language-server: $schema=../shared/docs/reference/hooks.schema.json
+# yaml-language-server: $schema=../docs/reference/hooks.schema.json
 # A template for production. To see all errors, including unknown keys, run:
 #   hooksctl sources check hooks.production.yaml
 

@@ -1,4 +1,4 @@
-# yaml-language-server: $schema=../shared/docs/reference/hooks.schema.json
+# yaml-language-server: $schema=../docs/reference/hooks.schema.json
 # The development configuration that docker-compose.yml mounts. For production, start from deploy/hooks.production.yaml.
 #
 # Each source receives the webhooks of one provider. You can also add sources in the console, without this file.

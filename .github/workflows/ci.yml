@@ -95,7 +95,7 @@ jobs:
       - run: .ci/run advisories
 
   # The README's test commands, every night. It has never run, so a release does not depend on it. Once it has passed,
-  # begin its condition with `inputs.release ||`, and update shared/docs/guides/install.md and the README.
+  # begin its condition with `inputs.release ||`, and update docs/guides/install.md and the README.
   macos:
     if: github.event.schedule == '17 2 * * *'
     runs-on: macos-15

@@ -1,4 +1,4 @@
-# yaml-language-server: $schema=../../shared/docs/reference/hooks.schema.json
+# yaml-language-server: $schema=../../docs/reference/hooks.schema.json
 # The chart's configuration. To change it, pass a copy with `--set-file config=hooks.yaml`.
 
 # The chart sets PUBLIC_HOST to its value `host`.
@@ -12,7 +12,7 @@ trusted_proxies: [10.0.0.0/8]
 #     verifier: github
 #     secret_file: /run/secrets/hooks/providers/github
 
-# With these limits, all pods fit into PostgreSQL's default 100 connections (shared/docs/guides/kubernetes.md).
+# With these limits, all pods fit into PostgreSQL's default 100 connections (docs/guides/kubernetes.md).
 # Ingest keeps its default.
 subscribe:
   max_connections: 5

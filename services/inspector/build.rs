@@ -1,4 +1,4 @@
-//! Lists the documents and images in `shared/docs` for `src/console/help/document.rs`, which embeds them.
+//! Lists the documents and images in `docs` for `src/console/help/document.rs`, which embeds them.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -17,11 +17,11 @@ const FOLDERS: [&str; 6] = [
 const EXTENSIONS: [&str; 3] = [".md", ".png", ".svg"];
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let docs = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("../../shared/docs");
+    let docs = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("../../docs");
 
     let mut names = vec!["README.md".to_owned()];
     for folder in FOLDERS {
-        println!("cargo::rerun-if-changed=../../shared/docs/{folder}");
+        println!("cargo::rerun-if-changed=../../docs/{folder}");
         for entry in fs::read_dir(docs.join(folder))? {
             let file = entry?.file_name().to_string_lossy().into_owned();
             if EXTENSIONS.iter().any(|extension| file.ends_with(extension)) {
@@ -33,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let mut list = String::new();
     for name in names {
-        let path = format!("/../../shared/docs/{name}");
+        let path = format!("/../../docs/{name}");
         writeln!(
             list,
             "({name:?}, include_bytes!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),"

@@ -1,6 +1,6 @@
 //! `hooks-subscribe`: sends stored events to developers and consumers as event streams, and lets
 //! them fetch and list what is stored. The contract with clients is in
-//! `shared/docs/reference/stream.md`.
+//! `docs/reference/stream.md`.
 
 pub mod app;
 pub mod config;

@@ -14,7 +14,7 @@ pub use hooks_telemetry::metrics::Metrics;
 /// before it. A metric starts with `Default`, or with the value after `=`. Put `#[unstable]` before
 /// the help text unless a dashboard, an alert rule or a guide names the metric.
 ///
-/// Also defines the test that keeps these metrics current in `shared/docs/reference/metrics.md`.
+/// Also defines the test that keeps these metrics current in `docs/reference/metrics.md`.
 #[macro_export]
 macro_rules! metrics {
     (@new) => { Default::default() };

@@ -389,7 +389,7 @@ async fn script_runs_in_the_image(stack: &Stack, application: &Receiver) {
         .await;
 
     // The container of hooksctl cannot read this file.
-    let script = stack.root().join("shared/docs/transformations/discord.js");
+    let script = stack.root().join("docs/transformations/discord.js");
     stack
         .operate(&[
             "subscriptions",

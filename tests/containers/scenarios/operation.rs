@@ -136,7 +136,7 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
         );
     }
 
-    let page = "shared/docs/reference/metrics.md";
+    let page = "docs/reference/metrics.md";
     let listed = std::fs::read_to_string(stack.root().join(page)).expect(page);
     let is_listed = |name: &str| {
         ["", "_total"]

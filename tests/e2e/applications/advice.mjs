@@ -8,7 +8,7 @@ import { mailgunMail, mailgunMultipartMail, paddle, SECRET, TWILIO_URL } from ".
 import { addSource, printed, SECRET_FILE, signing, terminal } from "./sources.mjs";
 
 const GUIDE = readFileSync(
-  new URL("../../../shared/docs/guides/deliver.md", import.meta.url),
+  new URL("../../../docs/guides/deliver.md", import.meta.url),
   "utf8",
 );
 const DOCKER_HOST = "host.docker.internal";

@@ -21,7 +21,7 @@ import { until } from "../kit/until.mjs";
 
 const documented = (name) => [
   "--transform",
-  fileURLToPath(new URL(`../../../shared/docs/transformations/${name}.js`, import.meta.url)),
+  fileURLToPath(new URL(`../../../docs/transformations/${name}.js`, import.meta.url)),
 ];
 export const script = (name, body) => [
   "--transform",

@@ -7,9 +7,9 @@ import { freePort, start } from "../kit/servers.mjs";
 export const brokerPort = await freePort();
 export const receiverPort = await freePort();
 
-/** Reads a file below `shared/docs`. */
+/** Reads a file below `docs`. */
 export const document = (name) =>
-  readFileSync(new URL(`../../../shared/docs/${name}`, import.meta.url), "utf8");
+  readFileSync(new URL(`../../../docs/${name}`, import.meta.url), "utf8");
 
 const withFreePorts = (text) =>
   text.replace(/\b(4223|3000)\b/g, (port) => (port === "4223" ? brokerPort : receiverPort));

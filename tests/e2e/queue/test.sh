@@ -1,7 +1,7 @@
 # Follows the guide "Deliver to a queue" with Debian's NATS server, and kills and freezes that server under traffic.
 PATH=$PATH:/usr/sbin
 need_servers node nodejs nats-server nats-server
-python_packages "$root/shared/docs/receivers/nats"
+python_packages "$root/docs/receivers/nats"
 
 start_relay <<YAML
 sources:

@@ -1,7 +1,7 @@
-# Runs the receivers of shared/docs/receivers against a real relay with default settings.
+# Runs the receivers of docs/receivers against a real relay with default settings.
 # The receivers have their own manifests. Their dependencies are installed in the cache.
 need go golang-go ruby ruby
-receivers=$root/shared/docs/receivers
+receivers=$root/docs/receivers
 built=$cache/hooks-receivers
 
 mkdir -p "$built"

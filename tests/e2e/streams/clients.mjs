@@ -18,7 +18,7 @@ const origin = `http://localhost:${PAGE_PORT}`;
 
 // The two JavaScript examples in stream.md: the page's server and the page.
 const reference = readFileSync(
-  new URL("../../../shared/docs/reference/stream.md", import.meta.url),
+  new URL("../../../docs/reference/stream.md", import.meta.url),
   "utf8",
 );
 const [onServer, onPage] = [...reference.matchAll(/```js\n(.*?)```/gs)].map((found) => found[1]);

@@ -24,10 +24,10 @@ pub fn is_generating() -> bool {
     std::env::var_os("HOOKS_GENERATE").is_some()
 }
 
-/// The path of a page in `shared/docs/reference`.
+/// The path of a page in `docs/reference`.
 pub fn reference_page(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../shared/docs/reference")
+        .join("../../docs/reference")
         .join(name)
 }
 
@@ -114,7 +114,7 @@ fn read_users_of_metrics() -> String {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
 
     let mut text = String::new();
-    for folder in ["deploy/grafana", "deploy/prometheus", "shared/docs/guides"] {
+    for folder in ["deploy/grafana", "deploy/prometheus", "docs/guides"] {
         for entry in std::fs::read_dir(repository.join(folder)).expect(folder) {
             let path = entry.expect(folder).path();
             if path.is_file() {

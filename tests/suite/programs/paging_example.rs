@@ -8,7 +8,7 @@ use hooks_testkit::relay::{ADMIN, Program};
 use hooks_testkit::{TIMEOUT, until};
 use time::{Duration, OffsetDateTime};
 
-const REFERENCE: &str = include_str!("../../../shared/docs/reference/stream.md");
+const REFERENCE: &str = include_str!("../../../docs/reference/stream.md");
 
 #[tokio::test]
 async fn example_reads_every_event_in_order_through_an_outage_and_a_restart() {

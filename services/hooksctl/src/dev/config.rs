@@ -24,7 +24,7 @@ const DEMO_SOURCE: &str = "demo";
 
 /// The JSON Schema in `.hooks` that lets editors complete and check `hooks.yaml`.
 const SCHEMA_FILE: &str = "hooks.schema.json";
-const SCHEMA: &str = include_str!("../../../../shared/docs/reference/hooks.schema.json");
+const SCHEMA: &str = include_str!("../../../../docs/reference/hooks.schema.json");
 
 /// The settings that a push-worker reads only at its start, as JSON pointers.
 const WORKER_START_KEYS: [&str; 4] = [

@@ -237,7 +237,7 @@ async fn snippet_of_every_provider_page_compiles_to_its_preset() {
     const SENDGRID_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEQ4LIFtWztlsF7skFqOncjD1lun4H5w8\
                                 XOhyOArHW9RcIx/\
                                 FfEzx6cikC/yPfUvwaX/JScE7Fc9CJD2afQ9Ok3Q==";
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/docs/providers");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/providers");
     let documented: Vec<_> = presets()
         .filter(|preset| preset.setup.is_some() && !preset.is_synonym)
         .collect();

@@ -5,7 +5,7 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::relay::Relay;
 use serde_json::json;
 
-const ORDERING: &str = include_str!("../../../../shared/docs/concepts/ordering.md");
+const ORDERING: &str = include_str!("../../../../docs/concepts/ordering.md");
 
 #[tokio::test]
 async fn label_does_not_replace_the_event_that_starts_a_review() {

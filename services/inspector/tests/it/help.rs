@@ -8,7 +8,7 @@ async fn guide_shows_its_screenshots() {
     let app = TestApp::open().await;
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let path = "/help/screenshots/set-up-alerts.png";
-    let file = include_bytes!("../../../../shared/docs/screenshots/set-up-alerts.png");
+    let file = include_bytes!("../../../../docs/screenshots/set-up-alerts.png");
 
     let page = app.get(As::Browser(&admin), "/help/guides/alerts").await;
     assert!(page.text().contains(&format!("<img src=\"{path}\"")));

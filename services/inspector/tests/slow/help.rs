@@ -14,7 +14,7 @@ fn assert_well_formed(path: &str, page: &str) {
     assert_eq!(relative_link, None, "{path}");
     assert!(
         !page.contains("language-mermaid"),
-        "{path}: draw the diagram in shared/docs/diagrams"
+        "{path}: draw the diagram in docs/diagrams"
     );
 
     let sidebar = page
@@ -23,7 +23,7 @@ fn assert_well_formed(path: &str, page: &str) {
         .expect("a sidebar");
     assert!(
         path == "/help" || sidebar.contains("aria-current"),
-        "add {path} to shared/docs/README.md"
+        "add {path} to docs/README.md"
     );
 }
 

@@ -1,4 +1,4 @@
-//! Conformance: which destinations the worker connects to (shared/docs/reference/subscriptions.md,
+//! Conformance: which destinations the worker connects to (docs/reference/subscriptions.md,
 //! "Destinations").
 
 use crate::support::rig::{LONG_WAIT, Rig, SOURCE, settings_context};

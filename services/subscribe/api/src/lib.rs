@@ -1,6 +1,6 @@
 //! What subscribe offers to the inspector and hooksctl: its section of hooks.yaml, and the formats
 //! of streams, lists and exports (ADR 9).
-//! `shared/docs/reference/stream.md` specifies the formats for clients.
+//! `docs/reference/stream.md` specifies the formats for clients.
 //!
 //! ```
 //! use hooks_subscribe_api::{Comment, ListQuery, Order};

@@ -231,7 +231,7 @@ pub fn unknown_preset(name: &str) -> String {
     format!("there is no preset `{name}`; {advice}")
 }
 
-const REFERENCE: &str = "shared/docs/reference/verifiers.md";
+const REFERENCE: &str = "docs/reference/verifiers.md";
 
 /// The Jaro-Winkler similarity, from 0 to 1, above which a name counts as a misspelled preset.
 const TYPO_SIMILARITY: f64 = 0.8;

@@ -1,6 +1,6 @@
 //! Renews the provider's signature of a stored event, for receivers that reject old signatures. A
 //! new signature must not vouch for more than the old one did
-//! (shared/docs/adr/0020-renewing-signatures.md).
+//! (docs/adr/0020-renewing-signatures.md).
 
 use crate::config::report::ValidationReport;
 use crate::config::scheme_tree::{self, Table};

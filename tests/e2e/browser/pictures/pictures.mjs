@@ -40,7 +40,7 @@ async function saveForGuide(page, name, height, width = WIDTH) {
     document.activeElement.blur();
     window.scrollTo(0, 0);
   });
-  await save(page, "shared/docs/screenshots", name);
+  await save(page, "docs/screenshots", name);
 }
 
 /** Adds the source `github`. */

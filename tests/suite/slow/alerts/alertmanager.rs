@@ -9,7 +9,7 @@ use hooks_testkit::relay::Relay;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-const SCRIPT: &str = include_str!("../../../../shared/docs/transformations/alertmanager.js");
+const SCRIPT: &str = include_str!("../../../../docs/transformations/alertmanager.js");
 
 /// Waits for this many requests. Returns the labels of the alerts that still fire in two hours.
 async fn firing(relay: &Relay, requests: usize) -> BTreeSet<String> {

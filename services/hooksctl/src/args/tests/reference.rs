@@ -1,4 +1,4 @@
-//! Generates hooksctl's part of `shared/docs/reference/commands.md` from the help texts.
+//! Generates hooksctl's part of `docs/reference/commands.md` from the help texts.
 
 use crate::args::help;
 use crate::database::roles::{ROLES, password_variable};

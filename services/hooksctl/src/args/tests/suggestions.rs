@@ -33,6 +33,7 @@ fn every_suggested_command_parses() {
         "README.md",
         "deploy",
         "docker-compose.yml",
+        "docs",
         // Numbered migrations can't be edited.
         "migrations/README.md",
         "migrations/repeatable",

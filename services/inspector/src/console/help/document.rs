@@ -4,7 +4,7 @@ use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 use std::sync::LazyLock;
 use url::Url;
 
-/// The path of each document and image below `shared/docs`, and its contents.
+/// The path of each document and image below `docs`, and its contents.
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/documents.rs"));
 /// The path of the first page of the documentation.
 pub const INDEX: &str = "/help";
@@ -110,7 +110,7 @@ impl Section {
     }
 }
 
-/// The contents of an embedded file, by its path below `shared/docs`.
+/// The contents of an embedded file, by its path below `docs`.
 pub fn file(name: &str) -> Option<&'static [u8]> {
     FILES
         .iter()
@@ -175,13 +175,13 @@ fn anchor(heading: &str) -> String {
 /// Converts a link in the document `from` into a path of the inspector. External links stay as they
 /// are. None if the link points to a file of the repository that is not served.
 fn rewrite_link(from: &str, link: &str) -> Option<String> {
-    let base = Url::parse(&format!("file:///shared/docs/{from}")).ok()?;
+    let base = Url::parse(&format!("file:///docs/{from}")).ok()?;
     let target = base.join(link).ok()?;
     if target.scheme() != "file" {
         return Some(link.to_owned());
     }
 
-    let name = target.path().strip_prefix("/shared/docs/")?;
+    let name = target.path().strip_prefix("/docs/")?;
     // Only embedded files are served.
     file(name)?;
 

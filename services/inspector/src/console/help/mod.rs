@@ -1,4 +1,4 @@
-//! Serves the documents of `shared/docs` as pages. They are part of the binary, so they describe
+//! Serves the documents of `docs` as pages. They are part of the binary, so they describe
 //! the running version and need no other host.
 
 mod document;

@@ -2,7 +2,7 @@
 //!
 //! It is told every request, result and action, and is shown the stored states after each
 //! transaction. Quotations are from `concepts/ordering.md` and `reference/subscriptions.md` in
-//! `shared/docs/`, unless they name a source.
+//! `docs/`, unless they name a source.
 
 use super::books::Requests;
 use super::story::{
@@ -473,7 +473,7 @@ impl Reference {
     }
 }
 
-/// The end of an outage. `shared/docs/reference/subscriptions.md` describes it.
+/// The end of an outage. `docs/reference/subscriptions.md` describes it.
 impl Reference {
     /// Adopts the changes that the end of an outage may make, and requires those that it must.
     pub fn recover(&mut self, recovery: Recovery, stored: &[Stored]) -> Checked {

@@ -9,7 +9,7 @@ use serde_json::Value;
 /// no provider sends these events.
 pub(super) const PUBLISH: &str = "publish";
 
-/// How a scheme authenticates a request. `shared/docs/reference/verifiers.md` describes each type.
+/// How a scheme authenticates a request. `docs/reference/verifiers.md` describes each type.
 ///
 /// Always match this enum without a wildcard. The compiler then points out every rule that a new
 /// type must define, such as where its requests have a credential.

@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// The headers of proxies and CDNs (shared/docs/concepts/guarantees.md).
+/// The headers of proxies and CDNs (docs/concepts/guarantees.md).
 const PROXY_HEADERS: [&str; 3] = ["cdn-loop", "forwarded", "x-original-uri"];
 const PROXY_PREFIXES: [&str; 2] = ["cf-", "x-forwarded-"];
 

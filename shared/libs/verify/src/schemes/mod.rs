@@ -49,7 +49,7 @@ use time::{Duration, OffsetDateTime};
 const VALIDITY_MARGIN: Duration = Duration::minutes(5);
 
 /// A compiled scheme. Most fields correspond to keys of its table, which
-/// `shared/docs/reference/verifiers.md` describes.
+/// `docs/reference/verifiers.md` describes.
 #[derive(Debug)]
 pub(crate) struct Scheme {
     /// The values that a request must have for this scheme to apply.

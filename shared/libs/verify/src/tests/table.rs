@@ -1,4 +1,4 @@
-//! Generates and checks the table of presets in `shared/docs/reference/verifiers.md`.
+//! Generates and checks the table of presets in `docs/reference/verifiers.md`.
 
 use super::presets::preset_settings;
 use crate::{DuplicatePolicy, Preset, SchemeSummary, Verifier, presets};
@@ -7,7 +7,7 @@ const BEGIN: &str = "<!-- presets: begin -->\n";
 const END: &str = "<!-- presets: end -->";
 const FILE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../../docs/reference/verifiers.md"
+    "/../../../docs/reference/verifiers.md"
 );
 
 fn table() -> String {

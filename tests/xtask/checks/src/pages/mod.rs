@@ -1,4 +1,4 @@
-//! The generated pages of `shared/docs` that need no program's private code.
+//! The generated pages of `docs` that need no program's private code.
 
 mod environment;
 mod evidence;

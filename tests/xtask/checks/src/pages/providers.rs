@@ -1,4 +1,4 @@
-//! Generates and checks the pages in `shared/docs/providers/`.
+//! Generates and checks the pages in `docs/providers/`.
 
 use super::evidence::{self, Evidence};
 use crate::Findings;
@@ -530,7 +530,7 @@ fn index() -> String {
 }
 
 pub fn check() -> Findings {
-    let folder = root().join("shared/docs/providers");
+    let folder = root().join("docs/providers");
 
     let mut pages = BTreeMap::from([(folder.join("README.md"), index())]);
     for preset in by_title() {

@@ -163,14 +163,14 @@ fn hidden_pages(documents: &Documents) -> Findings {
         }
     }
 
-    let docs = root().join("shared/docs");
+    let docs = root().join("docs");
     let pages = documents
         .0
         .keys()
         .filter(|page| page.starts_with(&docs) && !page.starts_with(docs.join("adr")));
     pages
         .filter(|page| !reached.contains(*page))
-        .map(|page| format!("{}: link to it from shared/docs/README.md", relative(page)))
+        .map(|page| format!("{}: link to it from docs/README.md", relative(page)))
         .collect()
 }
 
@@ -191,7 +191,7 @@ fn missing_documents(documents: &Documents) -> Findings {
             .map(|word| word.trim_end_matches('.'))
             .filter(|word| word.contains(".md"))
         {
-            let is_path = ["shared/", "services/", "deploy/", "migrations/"]
+            let is_path = ["docs/", "shared/", "services/", "deploy/", "migrations/"]
                 .iter()
                 .any(|top| word.starts_with(top));
             if is_path && documents.resolve(&root.join("README.md"), word).is_none() {
@@ -244,7 +244,7 @@ fn missing_tests(folder: &str, table: &str) -> Findings {
 
 fn guarantees_without_tests() -> Findings {
     let table = table_of_guarantees();
-    let page = read("shared/docs/concepts/guarantees.md");
+    let page = read("docs/concepts/guarantees.md");
 
     page.lines()
         .filter_map(|line| line.strip_prefix("## "))

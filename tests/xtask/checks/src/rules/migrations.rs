@@ -142,7 +142,7 @@ fn release_lines(release: &str, files: &[SqlFile], released: &str) -> String {
 
 /// The changelog's first section names a version when that is about to be tagged.
 fn check_release(files: &[SqlFile], released: &str) -> Result<(), String> {
-    let changelog = read(".github/CHANGELOG.md");
+    let changelog = read("CHANGELOG.md");
     let heading = changelog
         .lines()
         .find_map(|line| line.strip_prefix("## "))

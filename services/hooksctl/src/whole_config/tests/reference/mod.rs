@@ -83,7 +83,7 @@ fn configuration_reference_is_current() {
     let page = markdown::page(&Derived::new());
 
     assert_current(
-        repository().join("shared/docs/reference/configuration.md"),
+        repository().join("docs/reference/configuration.md"),
         &page,
     );
 }
@@ -93,7 +93,7 @@ fn configuration_schema_is_current() {
     let document = schema::document(&Derived::new());
 
     assert_current(
-        repository().join("shared/docs/reference/hooks.schema.json"),
+        repository().join("docs/reference/hooks.schema.json"),
         &format!("{document:#}\n"),
     );
 }
@@ -152,7 +152,7 @@ fn schema_and_reader_accept_all_examples() {
     let mut all = examples::in_repository();
     for expected in [
         "deploy/hooks.yaml",
-        "shared/docs/reference/configuration.md:",
+        "docs/reference/configuration.md:",
     ] {
         assert!(
             all.iter().any(|(origin, _)| origin.starts_with(expected)),
