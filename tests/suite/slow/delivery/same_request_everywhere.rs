@@ -1,5 +1,5 @@
 //! Push, the preview of a script and `replay --to` build the same request, apart from the headers
-//! that `docs/reference/forward.md` lists. hooksctl runs in an empty folder.
+//! that `docs/guides/develop-locally.md` lists. hooksctl runs in an empty folder.
 
 use crate::support::{KEY, store_event, whole_relay};
 use hooks_testkit::process::Output;
@@ -316,10 +316,10 @@ async fn push_preview_and_replay_build_the_same_request() {
 
 #[test]
 fn headers_that_differ_are_documented() {
-    let page = include_str!("../../../../docs/reference/forward.md");
+    let page = include_str!("../../../../docs/guides/develop-locally.md");
     let section = page
-        .split("\n## ")
-        .find(|section| section.starts_with("Differences"))
+        .split("\n##")
+        .find(|section| section.starts_with("# Differences from subscriptions"))
         .expect("the section");
 
     for name in [&ONLY_IN_PUSH[..], &ONLY_IN_REPLAY, &TIMED].concat() {
