@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::Findings;
-use crate::repository::{read, relative, root};
+use crate::repository::{anchor, read, relative, root};
 
 /// Folders with files that are not ours, or that hold other people's payloads.
 const SKIPPED: [&str; 7] = [
@@ -94,8 +94,7 @@ impl Document {
     }
 
     fn add_anchor(&mut self, heading: &str) {
-        let mut name = heading.to_lowercase().replace(' ', "-");
-        name.retain(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+        let name = anchor(heading);
 
         let mut anchor = name.clone();
         for number in 1.. {
@@ -149,10 +148,10 @@ impl Documents {
     }
 }
 
-/// Every page for users must be at most three links away from the README.
+/// Every page must be at most two links away from the README.
 fn hidden_pages(documents: &Documents) -> Findings {
     let mut reached = BTreeSet::from([root().join("README.md")]);
-    for _ in 0..3 {
+    for _ in 0..2 {
         for from in reached.clone() {
             let links = documents
                 .0
@@ -167,7 +166,7 @@ fn hidden_pages(documents: &Documents) -> Findings {
     let pages = documents
         .0
         .keys()
-        .filter(|page| page.starts_with(&docs) && !page.starts_with(docs.join("adr")));
+        .filter(|page| page.starts_with(&docs));
     pages
         .filter(|page| !reached.contains(*page))
         .map(|page| format!("{}: link to it from docs/README.md", relative(page)))
@@ -248,6 +247,7 @@ fn guarantees_without_tests() -> Findings {
 
     page.lines()
         .filter_map(|line| line.strip_prefix("## "))
+        .filter(|heading| *heading != "Limits")
         .filter(|heading| !table.contains(&format!("[{heading}](")))
         .map(|heading| format!("tests/README.md: add the tests of the guarantee {heading:?}"))
         .collect()
