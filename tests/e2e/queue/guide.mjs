@@ -14,7 +14,11 @@ export const document = (name) =>
 const withFreePorts = (text) =>
   text.replace(/\b(4223|3000)\b/g, (port) => (port === "4223" ? brokerPort : receiverPort));
 
-const guide = document("guides/queue.md");
+const guide = document("guides/recipes.md")
+  .split(/^## /m)
+  .find((recipe) => recipe.startsWith("Deliver to a queue\n"));
+assert(guide, 'the recipes have no section "Deliver to a queue"');
+
 const commands = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap((block) => lines(block[1]));
 export const unusedCommands = new Set(commands);
 
