@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 fault() { echo "deploy/configure.sh $*" >&2; exit 1; }
 
-command=$(grep '^deploy/configure.sh' docs/guides/compose.md)
+command=$(grep '^deploy/configure.sh' docs/operate/compose.md)
 mkdir "$1"
 cp -r deploy docker-compose.yml .env.example "$1"
 cd "$1"

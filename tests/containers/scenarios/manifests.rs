@@ -411,7 +411,7 @@ fn mounted_files(objects: &Objects, volume: &Value, documented: &BTreeSet<String
 
 /// The keys of the Secret that the guide tells operators to create.
 fn documented_keys() -> BTreeSet<String> {
-    let file = repository().join("docs/guides/kubernetes.md");
+    let file = repository().join("docs/operate/kubernetes.md");
     let guide = std::fs::read_to_string(file).expect("the guide");
 
     let (_, rest) = guide.split_once("<<END\n").expect("the command");

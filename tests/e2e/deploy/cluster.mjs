@@ -23,7 +23,7 @@ export const kubectl = (...args) =>
 export const shell = (commands) =>
   run("env", [`HOME=${path("home")}`, `KUBECONFIG=${path("kubeconfig")}`, "sh", "-ec", commands]);
 
-export const guide = readFileSync(shipped("../docs/guides/kubernetes.md"), "utf8");
+export const guide = readFileSync(shipped("../docs/operate/kubernetes.md"), "utf8");
 /** The first commands below a heading of the guide. */
 export const commandsOf = (heading) =>
   guide.split(`## ${heading}\n`)[1].match(/```sh\n(.*?)```/s)[1];

@@ -23,7 +23,7 @@ const variables = {
 };
 
 const guide = readFileSync(
-  new URL("../../../docs/guides/upgrade.md", import.meta.url),
+  new URL("../../../docs/operate/upgrade.md", import.meta.url),
   "utf8",
 );
 const section = guide.split(/^## /m).find((text) => text.startsWith("Upgrade PostgreSQL\n"));
