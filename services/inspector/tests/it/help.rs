@@ -10,7 +10,7 @@ async fn guide_shows_its_screenshots() {
     let path = "/help/screenshots/set-up-alerts.png";
     let file = include_bytes!("../../../../docs/screenshots/set-up-alerts.png");
 
-    let page = app.get(As::Browser(&admin), "/help/guides/alerts").await;
+    let page = app.get(As::Browser(&admin), "/help/operate/monitoring").await;
     assert!(page.text().contains(&format!("<img src=\"{path}\"")));
 
     let image = app.get(As::Browser(&admin), path).await;
@@ -26,7 +26,7 @@ async fn search_ranks_sections_and_says_when_it_is_incomplete() {
     for (query, best, text) in [
         (
             "ROTATING+secret%3F",
-            Some("/help/guides/rotate-secrets"),
+            Some("/help/operate/team#rotate-secrets"),
             "<mark>",
         ),
         (
@@ -36,7 +36,7 @@ async fn search_ranks_sections_and_says_when_it_is_incomplete() {
         ),
         (
             "system+events",
-            Some("/help/reference/system-events"),
+            Some("/help/reference/problems#types-of-system-events"),
             "The best 25 of",
         ),
         (
