@@ -129,9 +129,9 @@ def check(name: str) -> None:
     print(f"{name}: handled each event once, and rejected every forgery")
 
 
-guide = (RECEIVERS / "../guides/write-a-receiver.md").read_text()
+guide = (RECEIVERS / "../guides/deliver.md").read_text()
 code = (RECEIVERS / "fastapi/receiver.py").read_text()
-assert f"```python\n{code}```" in guide, "the code in write-a-receiver.md differs from fastapi/receiver.py"
+assert f"```python\n{code}```" in guide, "the code in deliver.md differs from fastapi/receiver.py"
 # The test `queue` runs the receiver for NATS.
 tested = {*COMMANDS, "nats"}
 assert tested == {path.name for path in RECEIVERS.iterdir() if path.is_dir()}, "a receiver has no test"
