@@ -75,7 +75,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: full_size download destinations sources failover soak deploy applications
+          - steps: full_size download destinations sources failover soak deploy applications install_from_git
           - steps: docs platforms tests_as_root aged model bench power_cut packet_loss pg_upgrade queue pods provider_sdks
     steps:
       - uses: actions/checkout@v4

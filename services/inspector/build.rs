@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::{env, fs};
 
-/// The folders for users. Design decisions are for maintainers, who have the repository.
+/// The folders for users. The design pages are for maintainers, who have the repository.
 const FOLDERS: [&str; 6] = [
     "concepts",
     "diagrams",
     "guides",
-    "providers",
+    "operate",
     "reference",
     "screenshots",
 ];

@@ -4,7 +4,6 @@ use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Output, run};
 use hooks_verify::{Preset, presets};
 use serde_json::Value;
-use std::path::Path;
 
 const YAML: &str = "
 public_url: https://relay.example
@@ -233,20 +232,26 @@ fn snippet<'p>(page: &'p str, comment: &str) -> Option<&'p str> {
 }
 
 #[tokio::test]
-async fn snippet_of_every_provider_page_compiles_to_its_preset() {
+async fn snippet_of_every_provider_compiles_to_its_preset() {
     const SENDGRID_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEQ4LIFtWztlsF7skFqOncjD1lun4H5w8\
                                 XOhyOArHW9RcIx/\
                                 FfEzx6cikC/yPfUvwaX/JScE7Fc9CJD2afQ9Ok3Q==";
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/providers");
+    let page = include_str!("../../../../docs/reference/providers.md");
+    let usual = snippet(page, "# hooks.yaml, under sources:").expect("the usual source");
     let documented: Vec<_> = presets()
         .filter(|preset| preset.setup.is_some() && !preset.is_synonym)
         .collect();
     assert!(documented.len() >= 20);
 
-    for Preset { name, .. } in documented {
-        let page = std::fs::read_to_string(folder.join(format!("{name}.md"))).expect(name);
-        let source = snippet(&page, "# hooks.yaml, under sources:").expect(name);
-        let top = snippet(&page, "# hooks.yaml").unwrap_or_default();
+    for Preset { name, title, .. } in documented {
+        let mut sections = page.split("\n### ");
+        let section = sections.find(|text| text.starts_with(&format!("{title}\n")));
+        let section = section.expect(name);
+        let source = snippet(section, "# hooks.yaml, under sources:")
+            .unwrap_or(usual)
+            .replace("NAME", &name.replace('_', "-"))
+            .replace("PRESET", name);
+        let top = snippet(section, "# hooks.yaml").unwrap_or_default();
         let config = ConfigFile::write(&format!("{top}sources:\n{source}"));
         std::fs::create_dir(config.path().with_file_name(".hooks")).expect("create a folder");
         let secret = match name {

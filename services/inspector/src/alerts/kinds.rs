@@ -367,6 +367,6 @@ mod tests {
             text += &format!("- **What to do:** {}\n", description.advice);
             text += &format!("- **How it ends:** {}\n\n", description.end);
         }
-        assert_section_current("troubleshooting.md", "kinds", &text);
+        assert_section_current("problems.md", "kinds", &text);
     }
 }

@@ -1,5 +1,6 @@
 //! Tests the pages: permissions, escaping of untrusted data, and where forms lead.
 
+use crate::support::help::links;
 use crate::support::test_app::{As, PASSWORD, TestApp};
 use hooks_testkit::http::RawResponse;
 
@@ -107,8 +108,13 @@ async fn without_managed_sources_the_page_links_to_the_providers() {
     let page = app.get(As::Browser(&ada), "/sources?new").await.text();
     assert!(!page.contains("id=\"new-source\""), "{page}");
 
-    for path in ["/help/providers/clerk", "/help/providers/README"] {
-        assert!(page.contains(&format!("href=\"{path}\"")), "{page}");
-        assert_eq!(app.get(As::Browser(&ada), path).await.status, 200);
+    let path = "/help/reference/providers";
+    let guide = app.get(As::Browser(&ada), path).await.text();
+    let headings: Vec<&str> = links(&page)
+        .filter_map(|link| link.strip_prefix(path)?.strip_prefix('#'))
+        .collect();
+    assert!(headings.contains(&"clerk") && headings.contains(&"all-presets"));
+    for heading in headings {
+        assert!(guide.contains(&format!("id=\"{heading}\"")), "{heading}");
     }
 }

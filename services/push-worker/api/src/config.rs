@@ -137,8 +137,9 @@ pub struct PushSettings {
     #[schemars(extend("x-level" = "unstable", "x-reload" = false))]
     pub concurrency: usize,
 
-    /// Fails a delivery after this many leases in a row have expired without a result, in case it
-    /// crashes workers. With too few, unrelated crashes fail good deliveries.
+    /// Gives up a delivery whose leases keep expiring without a result, in case it crashes workers.
+    /// The first two leases don't count, because another delivery may be to blame, so the default
+    /// gives up after twelve in a row. With too few, unrelated crashes fail good deliveries.
     // This keeps the invariant "lost claims are bounded".
     #[serde(with = "Count::<1, 1000>", default = "default::number::<u32, 10>")]
     #[schemars(extend("x-level" = "unstable"))]

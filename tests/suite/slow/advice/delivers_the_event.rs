@@ -328,13 +328,13 @@ async fn search_filter_and_form_suggest_the_same_field() {
 #[tokio::test]
 async fn page_of_a_provider_says_that_handlers_never_get_its_handshake() {
     let relay = push_relay(SHOP).await;
-    for (provider, has_handshake) in [("twitch", true), ("sns", true), ("stripe", false)] {
-        let page = relay
-            .get(ADMIN, &format!("/help/providers/{provider}"))
-            .await
-            .text();
+    let page = relay.get(ADMIN, "/help/reference/providers").await.text();
+    let page = page.replace('\n', " ");
+    for (provider, has_handshake) in [("twitch", true), ("amazon-sns", true), ("stripe", false)] {
+        let mut sections = page.split("<details>");
+        let section = sections.find(|text| text.contains(&format!("id=\"{provider}\"")));
         assert_eq!(
-            page.contains("never gets that request"),
+            section.expect(provider).contains("never gets that request"),
             has_handshake,
             "{provider}"
         );

@@ -165,7 +165,7 @@ fn plain_text(events: &[Event<'_>]) -> String {
 }
 
 /// The id that GitHub gives a heading, which is what links in the documents use.
-fn anchor(heading: &str) -> String {
+pub fn anchor(heading: &str) -> String {
     heading
         .to_lowercase()
         .replace(' ', "-")

@@ -19,6 +19,11 @@ const BACK: (&str, &str) = ("Documentation", INDEX);
 const DIAGRAM_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
 
+/// The path of the section about the provider with this title.
+pub fn provider_section(title: &str) -> String {
+    format!("{INDEX}/reference/providers#{}", document::anchor(title))
+}
+
 /// Shows the first page of the documentation, or the results of a search.
 pub(crate) async fn index(context: RequestContext) -> Result<Response, Error> {
     let query = context.query.get("q").unwrap_or_default().trim();
@@ -126,10 +131,9 @@ fn table_of_contents(document: &Document) -> Markup {
     } }
 }
 
-/// Links to the documents, grouped and ordered as on the index page. For a page that the sidebar
-/// doesn't list, the README of its folder is highlighted instead.
+/// Links to the documents, grouped and ordered as on the index page.
 fn sidebar(here: &str) -> Markup {
-    let current = |path: &str| aria_current(path, here);
+    let current = |path: &str| (path == here).then_some("page");
     let groups = Document::at(INDEX)
         .into_iter()
         .flat_map(|index| &index.sections);
@@ -146,15 +150,4 @@ fn sidebar(here: &str) -> Markup {
             }
         }
     } }
-}
-
-/// The value of `aria-current` for a link to `path` on the page `here`.
-fn aria_current(path: &str, here: &str) -> Option<&'static str> {
-    if path == here {
-        return Some("page");
-    }
-    match path.strip_suffix("README") {
-        Some(folder) if here.starts_with(folder) => Some("true"),
-        _ => None,
-    }
 }

@@ -153,7 +153,7 @@ fn score(document: &Document, section: &Section, stems: &[&str]) -> Option<usize
         score += points;
     }
 
-    if document.path.contains("/guides/") {
+    if document.path.contains("/guides/") || document.path.contains("/operate/") {
         score += GUIDE_POINTS;
     }
     Some(score)

@@ -7,6 +7,7 @@
 use super::secret_form::{self, SecretOptions};
 use super::setup::{self, Baseline};
 use super::verifier_text;
+use crate::console::help;
 use crate::console::parts::guide::{
     OTHER_PROVIDER, address, missing_settings, notes, provider_search, providers,
 };
@@ -28,6 +29,7 @@ use serde_json::{Map, Value, json};
 
 pub const RESTORE_HINT: &str =
     "Tokens, members and subscriptions that refer to this name get the new events.";
+const SOURCES_IN_FILE: &str = "/help/reference/providers#each-providers-setup";
 
 pub fn page(context: &RequestContext) -> Response {
     if !context.state.config.managed_sources {
@@ -38,20 +40,21 @@ pub fn page(context: &RequestContext) -> Response {
     form(context, &values, None)
 }
 
-/// Links to the providers' pages in the guide, which say what to write into `hooks.yaml`.
+/// Links to the providers' sections in the guide, which say what to write into `hooks.yaml`.
 fn provider_links() -> Markup {
     html! { div.card {
         p {
             "This relay reads its sources only from " code { "hooks.yaml" } ". "
-            "Your provider's page shows what to add there."
+            "The guide shows " a href=(SOURCES_IN_FILE) { "what to add there" }
+            ", and what your provider needs:"
         }
         ul {
             @for preset in providers() {
                 @if preset.setup.is_some() {
-                    li { a href={ "/help/providers/" (preset.name) } { (preset.title) } }
+                    li { a href=(help::provider_section(preset.title)) { (preset.title) } }
                 }
             }
-            li { a href="/help/providers/README" { "Other providers" } }
+            li { a href="/help/reference/providers#all-presets" { "Other providers" } }
         }
     } }
 }
@@ -219,7 +222,7 @@ pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> 
         }
         p.quiet {
             "Do you keep your configuration in a file? "
-            a href="/help/providers/README" { "Add the source to hooks.yaml" } "."
+            a href=(SOURCES_IN_FILE) { "Add the source to hooks.yaml" } "."
         }
     };
 

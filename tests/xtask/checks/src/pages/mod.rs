@@ -2,6 +2,7 @@
 
 mod environment;
 mod evidence;
+mod markdown;
 mod providers;
 mod services;
 mod system_events;

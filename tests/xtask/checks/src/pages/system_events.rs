@@ -1,4 +1,4 @@
-//! Generates `system-events.md`. The database builds each example with the function that stores
+//! Generates a part of `problems.md`. The database builds each example with the function that stores
 //! real events.
 
 use crate::Findings;
@@ -232,6 +232,6 @@ pub async fn check(db: &TestDb) -> Findings {
         );
     }
 
-    findings.extend(check_section("system-events.md", "events", &text).err());
+    findings.extend(check_section("problems.md", "events", &text).err());
     findings
 }

@@ -88,3 +88,10 @@ pub fn sources(folder: &Path) -> String {
     }
     text
 }
+
+/// The anchor that GitHub and GitLab derive from a heading.
+pub fn anchor(heading: &str) -> String {
+    let mut name = heading.to_lowercase().replace(' ', "-");
+    name.retain(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+    name
+}

@@ -26,7 +26,7 @@ pub fn check() -> Findings {
         hidden_pages(&documents),
         missing_documents(&documents),
         missing_tests("tests", &table_of_guarantees()),
-        missing_tests("services", &section("services/README.md", "The founding")),
+        missing_tests("services", &section("services/README.md", "The core")),
         guarantees_without_tests(),
         guarantees_without_quick_tests(),
         advice_to_install_from_npm(),
