@@ -153,7 +153,7 @@ services:
       HOOKS_ENVIRONMENT: ${HOOKS_ENVIRONMENT:-development}
       HOOKS_LOG_LEVEL: ${HOOKS_LOG_LEVEL:-}
       HOOKS_LOG_FORMAT: ${HOOKS_LOG_FORMAT:-text}
-      # The collector for spans; empty for none (docs/guides/monitoring.md).
+      # The collector for spans; empty for none (docs/operate/monitoring.md).
       OTEL_EXPORTER_OTLP_ENDPOINT: ${OTEL_EXPORTER_OTLP_ENDPOINT:-}
       HOOKS_INGEST_DATABASE_URL: postgres://hooks_ingest:${HOOKS_INGEST_PASSWORD:-development-only-ingest}@postgres:5432/hooks
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
@@ -200,7 +200,7 @@ services:
       HOOKS_ENVIRONMENT: ${HOOKS_ENVIRONMENT:-development}
       HOOKS_LOG_LEVEL: ${HOOKS_LOG_LEVEL:-}
       HOOKS_LOG_FORMAT: ${HOOKS_LOG_FORMAT:-text}
-      # The collector for spans; empty for none (docs/guides/monitoring.md).
+      # The collector for spans; empty for none (docs/operate/monitoring.md).
       OTEL_EXPORTER_OTLP_ENDPOINT: ${OTEL_EXPORTER_OTLP_ENDPOINT:-}
       HOOKS_PUSH_WORKER_DATABASE_URL: postgres://hooks_push_worker:${HOOKS_PUSH_WORKER_PASSWORD:-development-only-push-worker}@postgres:5432/hooks
       HOOKS_MAINTENANCE_DATABASE_URL: postgres://hooks_maintenance:${HOOKS_MAINTENANCE_PASSWORD:-development-only-maintenance}@postgres:5432/hooks

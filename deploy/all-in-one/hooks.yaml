@@ -1,5 +1,5 @@
 # The built-in configuration of the all-in-one image. To change it, start from a copy, and supply that as
-# /etc/hooks/hooks.yaml (docs/reference/container.md).
+# /etc/hooks/hooks.yaml (docs/operate/production.md#the-all-in-one-image).
 
 public_url: ${HOOKS_PUBLIC_URL}
 retention: ${HOOKS_RETENTION:-30d}

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes a logical backup: backup.sh <new directory>. Set libpq's variables (PGHOST, PGUSER, …) to select the server.
 # The services can keep running. The backup is small, consistent, and works across PostgreSQL versions. For a large log,
-# use a base backup with archived WAL instead (docs/guides/back-up.md).
+# use a base backup with archived WAL instead (docs/operate/backup.md).
 set -euo pipefail
 into=${1:?usage: backup.sh <new directory>}
 database=${PGDATABASE:-hooks}

@@ -17,5 +17,5 @@ psql -qX -d "$database" -f "$from/roles.sql" 2> >(grep -vE 'already (exists|a me
 pg_restore --exit-on-error --single-transaction --dbname "$database" "$from/hooks.dump"
 psql -qX -d "$database" -c 'set client_min_messages = error' -c 'analyze'
 echo "restored; now: hooksctl migrate, then hooksctl admin after-restore"
-echo "that command needs --real or --copy; until it has run, only alerts are delivered (docs/guides/back-up.md)"
+echo "that command needs --real or --copy; until it has run, only alerts are delivered (docs/operate/backup.md)"
 echo "if the old database is still on this server, give migrate --take-roles to replace it, or --role-prefix staging for a copy"

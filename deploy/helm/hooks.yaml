@@ -12,7 +12,7 @@ trusted_proxies: [10.0.0.0/8]
 #     verifier: github
 #     secret_file: /run/secrets/hooks/providers/github
 
-# With these limits, all pods fit into PostgreSQL's default 100 connections (docs/guides/kubernetes.md).
+# With these limits, all pods fit into PostgreSQL's default 100 connections (docs/operate/kubernetes.md).
 # Ingest keeps its default.
 subscribe:
   max_connections: 5

@@ -1,4 +1,4 @@
-# docs/guides/kubernetes.md explains how to install this chart. You must set `host` and `database.host`, and
+# docs/operate/kubernetes.md explains how to install this chart. You must set `host` and `database.host`, and
 # `image.repository` if it is empty below.
 
 # The public name of the relay, such as hooks.example.com.
@@ -40,7 +40,7 @@ config: ""
 ingress:
   enabled: true
   # Traefik neither buffers streams nor limits or retries webhooks. For another controller, see the requirements in
-  # docs/guides/reverse-proxy.md.
+  # docs/operate/reverse-proxy.md.
   className: traefik
   annotations:
     # HTTPS only. `websecure` is the name in Traefik's own chart.

@@ -147,7 +147,7 @@ tests:
           - exp_labels: {severity: ticket}
             exp_annotations:
               summary: Maintenance has never completed
-              action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See docs/guides/retention.md."
+              action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See docs/operate/retention.md."
       - {eval_time: 3h, alertname: HooksMaintenanceLate}
       - {eval_time: 3h, alertname: HooksMaintenanceNoData}
       - eval_time: 4h
@@ -156,7 +156,7 @@ tests:
           - exp_labels: {severity: ticket}
             exp_annotations:
               summary: Maintenance has not completed since 1970-01-01 00:20:00 +0000 UTC
-              action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See docs/guides/retention.md."
+              action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See docs/operate/retention.md."
 
   - name: ingest without its database
     interval: 1m
@@ -352,7 +352,7 @@ tests:
           - exp_labels: {severity: ticket}
             exp_annotations:
               summary: Ingest detected a promoted or restored database and raised the event numbers
-              action: "A standby was promoted or a backup restored. With asynchronous replication, events may be lost. See docs/guides/failover.md."
+              action: "A standby was promoted or a backup restored. With asynchronous replication, events may be lost. See docs/operate/postgresql.md#fail-over-to-a-standby."
       - eval_time: 5h
         alertname: HooksDiskFills
         exp_alerts:

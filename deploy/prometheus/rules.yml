@@ -135,7 +135,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Maintenance has {{ if eq $value 0.0 }}never completed{{ else }}not completed since {{ $value | humanizeTimestamp }}{{ end }}"
-          action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See docs/guides/retention.md."
+          action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See docs/operate/retention.md."
 
       - alert: HooksMaintenanceNoData
         # Workers respond, but do not report this metric, so the alert above cannot fire.
@@ -191,7 +191,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Ingest detected a promoted or restored database and raised the event numbers"
-          action: "A standby was promoted or a backup restored. With asynchronous replication, events may be lost. See docs/guides/failover.md."
+          action: "A standby was promoted or a backup restored. With asynchronous replication, events may be lost. See docs/operate/postgresql.md#fail-over-to-a-standby."
 
   - name: hooks-database
     rules:

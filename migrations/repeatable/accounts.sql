@@ -1,6 +1,7 @@
 -- What tokens and invites allow.
 
--- The users who have no access until they sign in through single sign-on (ADR 38).
+-- The users who have no access until they sign in through single sign-on
+-- (docs/design/console.md#single-sign-on).
 create or replace view hooks_relay.unverified_users as
 select account.id
 from hooks_relay.users account
@@ -33,18 +34,19 @@ select
         else '{}'
     end as publishes,
     -- Whether subscribe leaves credentials in events unmasked, such as a provider's fixed token,
-    -- with which a reader could forge webhooks (ADR 29).
+    -- with which a reader could forge webhooks (docs/design/verification.md#masked-credentials).
     rights.is_trusted and token.scopes && '{admin,credentials}' as reads_credentials,
     -- Whether the token may retry and cancel deliveries, and pause subscriptions, of the sources in
-    -- `reads` (ADR 39).
+    -- `reads` (docs/design/console.md#operators).
     rights.is_admin
         or token.kind = 'pat'
             and case
                 when rights.is_trusted then 'operator' = any(token.scopes)
                 else account.role = 'operator' and token.scopes && '{operator,account}'
             end as is_operator,
-    -- The id of the token or the user whose quotas this token uses (ADR 30). All tokens of a member
-    -- or an operator share their owner's quotas, so that creating more tokens gains nothing.
+    -- The id of the token or the user whose quotas this token uses
+    -- (docs/design/ingest.md#bounded-memory). All tokens of a member or an operator share their
+    -- owner's quotas, so that creating more tokens gains nothing.
     case when rights.is_trusted then token.id else account.id end as client_id
 from hooks_relay.tokens token
 left join hooks_relay.users account on account.id = token.owner_id

@@ -378,7 +378,8 @@ create or replace function hooks_relay.is_notice_due(kind text, announced_at tim
 
 -- Whether the last `delivery.failed` of a subject, which was stored at `announced_at`, is outdated,
 -- so that the next one must not wait for its interval. The inspector decides that when the given-up
--- deliveries have grown severalfold, and says so by announcing their incident again (ADR 54).
+-- deliveries have grown severalfold, and says so by announcing their incident again
+-- (docs/design/console.md#alerts).
 create or replace function hooks_relay.is_correction_due(
     subject text, kind text, announced_at timestamptz
 ) returns bool
@@ -474,7 +475,7 @@ end
 $$;
 revoke execute on function hooks_relay.append_system_event from public;
 
--- Outages of the database (ADR 27) ----------------------------------------------------------------
+-- Outages of the database (docs/design/ingest.md#database-outages) --------------------------------
 
 -- Why ingest cannot store events now. The server may be rejecting all writes, so each ingest
 -- process reports the cause in the `application_name` of a session instead of in a table. A

@@ -1,5 +1,6 @@
--- Records why events have no delivery, so that a report never has to guess (ADR 68). Nothing here
--- runs for an event or an attempt. As triggers, these cover the services of every release.
+-- Records why events have no delivery, so that a report never has to guess
+-- (docs/design/search-and-reports.md#books). Nothing here runs for an event or an attempt. As
+-- triggers, these cover the services of every release.
 --
 -- A full disk must not stop a deletion, so the triggers of deletions then record nothing. The next
 -- purge of a subscription's history makes up for that, because its mark covers all earlier events.
@@ -84,9 +85,9 @@ revoke execute on function hooks_relay.mark_unrecorded from public;
 
 -- Deletes the attempts of deleted deliveries, and records how far their history is now purged.
 --
--- A foreign key would cost a query and a row lock per attempt (ADR 12). Workers lock the delivery
--- when they record an attempt. A delete waits for that lock, and this trigger then sees the new
--- attempt.
+-- A foreign key would cost a query and a row lock per attempt
+-- (docs/design/delivery.md#claiming-and-recording). Workers lock the delivery when they record an
+-- attempt. A delete waits for that lock, and this trigger then sees the new attempt.
 create or replace function hooks_relay.delete_attempts() returns trigger language plpgsql as $$
 begin
     delete from hooks_relay.attempts where delivery_id = any(array(select id from deleted));

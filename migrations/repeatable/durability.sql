@@ -1,4 +1,5 @@
--- The changes that must survive a power cut, whatever the server's settings are (ADR 52).
+-- The changes that must survive a power cut, whatever the server's settings are
+-- (docs/design/storage.md#durability).
 
 -- Makes the commit of this transaction wait for the disk. Every level of `synchronous_commit`
 -- except `off` already does so, and is kept. Even such a level is set explicitly, because a reload

@@ -1,5 +1,5 @@
--- Erasing the content of events (ADR 25). Every erasure changes the single row of
--- `erasure_revision`, which tells services to read their cached events again.
+-- Erasing the content of events (docs/design/storage.md#erasure). Every erasure changes the single
+-- row of `erasure_revision`, which tells services to read their cached events again.
 
 -- Locks the cursor rows (status rows in `subscription_cursors`) of the subscriptions that have or
 -- can get deliveries from these sources, and returns their ids.
@@ -159,9 +159,9 @@ begin
     loop
         continue when part.partition is null;
 
-        -- The statement names the partition, so that no other is locked (ADR 4), and so that it
-        -- also works while the partition is detached. `dedupe_key` is kept for 72 hours, the
-        -- longest `dedupe_window`.
+        -- The statement names the partition, so that no other is locked
+        -- (docs/design/storage.md#time-bounds), and so that it also works while the partition is
+        -- detached. `dedupe_key` is kept for 72 hours, the longest `dedupe_window`.
         execute format($erase$
             with cleared as (
                 update %s

@@ -1,4 +1,5 @@
--- The results that `hooksctl forward` reports: how its target responded to each event (ADR 59).
+-- The results that `hooksctl forward` reports: how its target responded to each event
+-- (docs/design/codebase.md#forward-results).
 
 -- Stores the forward results of one source, unless the token may not read that source. `results` is
 -- a list of objects whose members are named like the columns. Results for unknown or erased events
@@ -45,7 +46,8 @@ begin
     loop
         continue when part.partition is null;
 
-        -- Names the partition, so that only this one is locked (ADR 4).
+        -- Names the partition, so that only this one is locked
+        -- (docs/design/storage.md#time-bounds).
         execute format(
             'select array_agg(sequence) from %s
              where source = $1 and sequence = any($2) and erased_at is null',

@@ -1,6 +1,7 @@
 -- Functions that store the inspector's *evaluations*, its checks for problems twice a minute, and
--- that detect when evaluations have stopped (ADR 54). The single row of `alert_evaluation`
--- describes the last evaluation, and `incidents` has the newest problem of each kind and subject.
+-- that detect when evaluations have stopped (docs/design/console.md#alerts). The single row of
+-- `alert_evaluation` describes the last evaluation, and `incidents` has the newest problem of each
+-- kind and subject.
 
 -- The active subscriptions whose requests are failing, for the push-workers' metrics.
 create or replace view hooks_relay.failing_subscriptions as

@@ -1,7 +1,7 @@
--- Lag: how many events a subscription still has to get, and the age of the oldest (ADR 31).
--- Metrics, alerts, pages and `hooksctl doctor` all read `subscription_lag()`. A subscription's
--- *cursor* is its position in its source's events. The *head* of an ordering key is the delivery
--- whose turn it is (ordering.sql).
+-- Lag: how many events a subscription still has to get, and the age of the oldest
+-- (docs/design/delivery.md#lag). Metrics, alerts, pages and `hooksctl doctor` all read
+-- `subscription_lag()`. A subscription's *cursor* is its position in its source's events. The
+-- *head* of an ordering key is the delivery whose turn it is (ordering.sql).
 
 -- When the first event after a sequence arrived, or null if there is none. Erased events do not
 -- count. If the partition of a past day is locked, for example by `vacuum full`, this returns the
@@ -40,7 +40,7 @@ begin
         end if;
 
         -- The statement is planned with the day's bounds, so that only one partition is locked
-        -- (ADR 4).
+        -- (docs/design/storage.md#time-bounds).
         execute 'select received_at from hooks_relay.events
             where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
                 and erased_at is null

@@ -2,8 +2,9 @@
 --
 -- The *head* of a source is its newest sequence. After a restore or the promotion of a standby,
 -- `raise_heads()` raises all heads to at least the *floor* in the single row of `log_state`, a
--- number that is higher than any that the lost events may have had (ADR 17). The floor is 0 until
--- the heads are first raised. `sequence_gaps` records the skipped numbers.
+-- number that is higher than any that the lost events may have had
+-- (docs/design/storage.md#restores). The floor is 0 until the heads are first raised.
+-- `sequence_gaps` records the skipped numbers.
 
 -- Sequence numbers --------------------------------------------------------------------------------
 
@@ -64,8 +65,8 @@ $$;
 revoke execute on function hooks_relay.must_raise_heads from public;
 
 -- Whether the database is a restored dump of which nobody has said yet whether it is the real
--- relay's or a copy. Only alerts are delivered then (ADR 17). The id is unpopulated while
--- `pg_restore` is still running, and in a copy of only the schema.
+-- relay's or a copy. Only alerts are delivered then (docs/design/storage.md#restores). The id is
+-- unpopulated while `pg_restore` is still running, and in a copy of only the schema.
 --
 -- Call it in a subquery of its own, so that it runs at most once for each statement.
 create or replace function hooks_relay.is_unconfirmed_restore()
@@ -254,9 +255,9 @@ create or replace function hooks_relay.target_without(target bytea, names text)
     )
 $$;
 
--- Whether a request is a new event, although a stored event has its `dedupe_key` (ADR 63). The
--- first three arguments describe the stored event, and the others the request. `EventVariant` in
--- ingest describes the last four.
+-- Whether a request is a new event, although a stored event has its `dedupe_key`
+-- (docs/design/verification.md#equal-keys). The first three arguments describe the stored event,
+-- and the others the request. `EventVariant` in ingest describes the last four.
 --
 -- It isn't written in SQL, because it would then be inlined, and be set up for every batch.
 create or replace function hooks_relay.is_other_event(
@@ -296,7 +297,8 @@ $$;
 -- `event_id` counts, because ingest may try to store the same event again within ten minutes.
 --
 -- Each call plans its statement with the actual time range, so it locks only the partitions within
--- the widest window (ADR 4). `offset 0` keeps the other conditions out of the index search.
+-- the widest window (docs/design/storage.md#time-bounds). `offset 0` keeps the other conditions out
+-- of the index search.
 create or replace function hooks_relay.find_events_by_key(
     source_names text[], event_ids text[], dedupe_keys bytea[], window_seconds bigint[]
 ) returns table (

@@ -1,6 +1,7 @@
--- Records the periods in which webhooks may be missing (ADR 47), for example because ingest was
--- down or the database was restored. A period must be stored when it is detected, because its
--- evidence does not last: the next heartbeat overwrites it, or maintenance deletes it.
+-- Records the periods in which webhooks may be missing (docs/design/console.md#problems), for
+-- example because ingest was down or the database was restored. A period must be stored when it is
+-- detected, because its evidence does not last: the next heartbeat overwrites it, or maintenance
+-- deletes it.
 --
 -- A *heartbeat* is a process's regular update of its row in `service_instances`. A period is
 -- *listed* while the inspector shows it as a problem, which is for a day from `listed_from`.

@@ -1,5 +1,5 @@
--- Ordering keys (invariant "one request per key", ADR 37), and `debounce`, which builds on them. In
--- this file, "key" always means an ordering key.
+-- Ordering keys (invariant "one request per key", docs/design/delivery.md#ordering-keys), and
+-- `debounce`, which builds on them. In this file, "key" always means an ordering key.
 --
 -- Of the open deliveries of a key, at most one has a due time (`next_attempt_at`). It is the *head*
 -- of the key, and the others *wait behind* it. Any change after which the key may need a new head
@@ -14,7 +14,7 @@
 -- by this expression, `key_hash` and `completed_at`. With more conditions, or without the planner
 -- settings below, a plan that was made for an empty table reads the whole backlog.
 
--- Replacing (invariant "the newest event wins", ADR 51) -------------------------------------------
+-- Replacing (invariant "the newest event wins", docs/design/delivery.md#debounce) -----------------
 
 -- Marks a key as changed for the next claim, unless it is marked already. The caller has locked the
 -- cursor row (the subscription's status in `subscription_cursors`), so no claim can remove the

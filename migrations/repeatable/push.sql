@@ -564,7 +564,8 @@ begin
     order by event_day.first_sequence desc
     limit 1;
 
-    -- The statement is planned with the day's bounds, so that only one partition is locked (ADR 4).
+    -- The statement is planned with the day's bounds, so that only one partition is locked
+    -- (docs/design/storage.md#time-bounds).
     execute 'select received_at from hooks_relay.events
         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4'
     into event_at

@@ -1,4 +1,4 @@
--- What keeps an event past its retention (ADR 44).
+-- What keeps an event past its retention (docs/design/storage.md#retention).
 
 -- The events of a source that subscriptions need although their cursors have passed them, among
 -- those in [first_sequence, last_sequence] that arrived in [low, high). An event is listed once for

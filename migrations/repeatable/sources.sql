@@ -1,6 +1,6 @@
 -- Sources: their secrets, samples and rejected requests, and the revision of managed sources. A
 -- *managed* source is defined in the database instead of in hooks.yaml, and is the only kind whose
--- row has a `verifier` (ADR 24).
+-- row has a `verifier` (docs/design/ingest.md#managed-sources).
 
 -- The encrypted secrets that providers sent in a handshake.
 create or replace view hooks_relay.captured_secrets as

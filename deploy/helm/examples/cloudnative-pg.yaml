@@ -1,5 +1,5 @@
 # A database for hooks with the operator CloudNativePG, 1.25 or later. WE HAVE NOT RUN THIS EXAMPLE.
-# docs/guides/kubernetes.md has the values for the chart. Add backups before you rely on it.
+# docs/operate/kubernetes.md has the values for the chart. Add backups before you rely on it.
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata:

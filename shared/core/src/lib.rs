@@ -1,4 +1,4 @@
-//! What the services must agree on (ADR 9).
+//! What the services must agree on (docs/design/codebase.md#shared-crates).
 //!
 //! The modules that need a database or a web server are behind the feature `service`, so that the
 //! `api` crates depend on neither.

@@ -90,7 +90,8 @@ pub async fn latency(relay: &Testbed, others: usize, state: OtherState, size: Ru
 }
 
 /// As [`latency`], while another application on the server writes and notifies. Each of its commits
-/// holds the lock of all notifications until it is flushed (ADR 2). The costs include its own.
+/// holds the lock of all notifications until it is flushed (docs/design/storage.md#notifications).
+/// The costs include its own.
 pub async fn latency_beside_notifications(relay: &Testbed, size: RunSize) -> Values {
     let client = relay.database.client().await;
     let create = "create table public.orders (id int)";

@@ -7,7 +7,7 @@ use hooks_testkit::pg::{Cluster, ROLE_PASSWORD, ROLES};
 use hooks_testkit::process::{Output, run};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 
-/// The settings of docs/guides/sizing.md, "Connections".
+/// The settings of docs/operate/performance.md#connections.
 const LIMITS: &str = "
 ingest: {max_connections: 4}
 inspector: {max_connections: 3}

@@ -1,4 +1,5 @@
-//! Replaces `hooksctl dev` on Windows, where the services do not run (ADR 56).
+//! Replaces `hooksctl dev` on Windows, where the services do not run
+//! (docs/design/codebase.md#platforms).
 
 use crate::error::CommandError;
 use crate::output::{Hint, with_commands};

@@ -143,7 +143,8 @@ async fn migrate_locked(
         .map_err(readable)
 }
 
-/// Gives the database an id if it has none, as after a copy by logical replication (ADR 17).
+/// Gives the database an id if it has none, as after a copy by logical replication
+/// (docs/design/storage.md#restores).
 async fn ensure_database_id(connection: &Connection) -> Result<(), tokio_postgres::Error> {
     let lacks_id = connection
         .row(query!(store::LACKS_DATABASE_ID))

@@ -1,5 +1,6 @@
 //! The *repeatable files* in `migrations/repeatable/` define functions, views and triggers. Unlike
-//! a migration, such a file is applied again whenever it changes (ADR 28).
+//! a migration, such a file is applied again whenever it changes
+//! (docs/design/storage.md#repeatable-files).
 
 use super::{statement_error, store};
 use anyhow::{Result, bail};

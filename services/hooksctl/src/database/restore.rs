@@ -1,4 +1,4 @@
-//! The steps that a restored, promoted or copied database needs (ADR 17).
+//! The steps that a restored, promoted or copied database needs (docs/design/storage.md#restores).
 
 use super::{statement_error, store};
 use anyhow::Result;

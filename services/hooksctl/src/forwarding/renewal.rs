@@ -1,5 +1,6 @@
-//! Replaces the provider's stale signature with a fresh one when an event is sent again (ADR 20).
-//! This needs the source's secret, so it works only for events from the `dev` of this folder.
+//! Replaces the provider's stale signature with a fresh one when an event is sent again
+//! (docs/design/verification.md#renewing-signatures). This needs the source's secret, so it works
+//! only for events from the `dev` of this folder.
 
 use crate::client::Endpoint;
 use crate::client::stream::Message;

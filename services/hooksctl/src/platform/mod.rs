@@ -1,5 +1,5 @@
-//! What differs between Unix and Windows (ADR 56). The modules `unix` and `windows` offer the same
-//! items.
+//! What differs between Unix and Windows (docs/design/codebase.md#platforms). The modules `unix`
+//! and `windows` offer the same items.
 
 #[cfg(unix)]
 mod unix;

@@ -1,5 +1,5 @@
 //! Waits for the first attempts of the deliveries that a retry or a replay has queued, and reports
-//! their results (ADR 48).
+//! their results (docs/design/delivery.md#bulk-replay).
 
 mod wait;
 

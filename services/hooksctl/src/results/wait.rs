@@ -1,4 +1,4 @@
-//! Waits for a busy subscription, within the limits of ADR 48.
+//! Waits for a busy subscription, within the limits of docs/design/delivery.md#bulk-replay.
 
 use crate::error::CommandError;
 use crate::output::{Screen, hooksctl, printable, with_commands};

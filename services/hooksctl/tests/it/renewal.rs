@@ -1,4 +1,5 @@
-//! Replays get a renewed signature in the folder of `dev`, and nothing else does (ADR 20).
+//! Replays get a renewed signature in the folder of `dev`, and nothing else does
+//! (docs/design/verification.md#renewing-signatures).
 
 use crate::support::dev::stop;
 use crate::support::renewal::{DevSetup, OLD, REMARK, SECRET, output_of};

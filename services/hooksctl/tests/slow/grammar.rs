@@ -1,5 +1,5 @@
-//! The grammar of commands (ADR 40). `src/args/tests/suggestions.rs` checks the commands that texts
-//! suggest.
+//! The grammar of commands (docs/design/codebase.md#command-grammar).
+//! `src/args/tests/suggestions.rs` checks the commands that texts suggest.
 
 use crate::support::relay::{SECRET, assert_says, store_demo, store_in, whole_relay_from, yaml};
 use hooks_testkit::process::run;

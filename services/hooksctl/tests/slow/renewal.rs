@@ -1,4 +1,5 @@
-//! Replays get a renewed signature in the folder of `dev`, and nothing else does (ADR 20).
+//! Replays get a renewed signature in the folder of `dev`, and nothing else does
+//! (docs/design/verification.md#renewing-signatures).
 
 use crate::support::dev::{START, stop};
 use crate::support::managed_sources::{database, stored};

@@ -32,8 +32,8 @@ pub struct IngestSettings {
     #[schemars(extend("x-level" = "unstable"))]
     pub writers: usize,
 
-    /// The [database connections](../guides/sizing.md) of one process. The default is
-    /// `writers` + 9. With too few, rejected requests and duplicates are recorded late.
+    /// The [database connections](../operate/performance.md#connections) of one process. The
+    /// default is `writers` + 9. With too few, rejected requests and duplicates are recorded late.
     #[serde(with = "Count::<MIN_CONNECTIONS, MAX_CONNECTIONS>", default)]
     #[schemars(extend("default" = 13, "x-level" = "unstable"))]
     pub max_connections: u32,
@@ -51,7 +51,7 @@ pub struct IngestSettings {
     pub commit_deadline: Duration,
 
     /// How long ingest
-    /// [holds a webhook in memory](../guides/failover.md#what-ingest-does-during-an-outage) after
+    /// [holds a webhook in memory](../operate/outages.md#what-ingest-does-during-an-outage) after
     /// its 503, to store it when the database returns. At least `1s`. If it is too short, an outage
     /// loses the webhooks of providers that never retry.
     #[serde(default)]

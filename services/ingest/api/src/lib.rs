@@ -1,5 +1,5 @@
 //! What ingest offers to the inspector and hooksctl: its sections of hooks.yaml, the format of
-//! published events, and what it reports (ADR 9).
+//! published events, and what it reports (docs/design/codebase.md#shared-crates).
 
 pub mod config;
 pub mod cookies;

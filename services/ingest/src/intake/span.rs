@@ -1,4 +1,4 @@
-//! The trace span of an accepted request (docs/guides/monitoring.md). Unverified requests
+//! The trace span of an accepted request (docs/operate/monitoring.md). Unverified requests
 //! create no span, so that unauthenticated clients can neither flood the collector nor choose its
 //! trace ids.
 

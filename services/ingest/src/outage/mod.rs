@@ -1,4 +1,5 @@
-//! Tracks whether this process can store events, and which webhooks an outage has lost (ADR 27).
+//! Tracks whether this process can store events, and which webhooks an outage has lost
+//! (docs/design/ingest.md#database-outages).
 //!
 //! Only the results of the writers decide whether there is an outage. If another health check
 //! fails, it can merely ask a writer for a test write.

@@ -204,7 +204,7 @@ impl CapturedSecret {
     ///
     /// Changing the verifier erases the secret in the database. The new verifier must not get the
     /// copy in memory either, because it could define a handshake that signs any text with that
-    /// secret (ADR 24).
+    /// secret (docs/design/ingest.md#managed-sources).
     fn belongs_to(&self, source: &Source) -> bool {
         source.managed.is_none() || self.verifier.as_ref() == Some(&source.verifier)
     }

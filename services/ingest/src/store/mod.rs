@@ -75,7 +75,7 @@ hooks_postgres::statements! {
     pub BEFORE_DEDUPE_WINDOW = "select now() - interval '4 days' as time";
 
     /// The ids of some events of a source. `$received_after` is a parameter, because with `now()`
-    /// the statement would lock the partitions of all days (ADR 4).
+    /// the statement would lock the partitions of all days (docs/design/storage.md#time-bounds).
     pub EVENT_IDS =
         "select sequence, event_id
          from hooks_relay.events
@@ -185,7 +185,7 @@ pub fn append_once(days: &[Day]) -> String {
 }
 
 /// Builds the query for one day's possible duplicates of an input event. It compares the first
-/// seven bytes of the key, because only those are indexed (ADR 11).
+/// seven bytes of the key, because only those are indexed (docs/design/ingest.md#storing-a-batch).
 fn search_partition(day: &Day) -> String {
     let partition = day.partition();
     format!(

@@ -1,6 +1,6 @@
-//! Tells other services about new events (ADR 2). A NOTIFY is always a transaction of its own,
-//! because a transaction with a NOTIFY holds a cluster-wide lock until its commit is flushed, which
-//! would make the writers wait for one another.
+//! Tells other services about new events (docs/design/storage.md#notifications). A NOTIFY is always
+//! a transaction of its own, because a transaction with a NOTIFY holds a cluster-wide lock until
+//! its commit is flushed, which would make the writers wait for one another.
 //!
 //! A background task with its own connection sends one NOTIFY for many commits. Only after a quiet
 //! time does a writer send the NOTIFY itself, in the same round trip as its batch.

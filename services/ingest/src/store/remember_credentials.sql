@@ -1,7 +1,7 @@
 -- Records where the requests of a source in hooks.yaml carry credentials, such as in which header.
 -- This must precede the source's first event, because other services mask only the locations that
--- the row lists (ADR 29). remember_sources.sql writes the other settings. Locks the row only if it
--- changes.
+-- the row lists (docs/design/verification.md#masked-credentials). remember_sources.sql writes the
+-- other settings. Locks the row only if it changes.
 insert into hooks_relay.sources as existing (name, paused, credentials)
 select $source::text, $paused::bool, $credentials::text[]
 where not exists (

@@ -4,7 +4,7 @@
 //!
 //! The commit deadline limits only how long an event's sender waits. Connecting and committing have
 //! their own time limits, so a request that times out doesn't interrupt the other events of its
-//! batch (ADR 27).
+//! batch (docs/design/ingest.md#database-outages).
 
 mod batch_writer;
 mod columns;

@@ -1,5 +1,6 @@
-//! The fast way to store an ordinary batch: the single statement in `append_once.sql` (ADR 11).
-//! Other batches need the transaction in `pipelined.rs`, which first locks the sources' heads.
+//! The fast way to store an ordinary batch: the single statement in `append_once.sql`
+//! (docs/design/ingest.md#storing-a-batch). Other batches need the transaction in `pipelined.rs`,
+//! which first locks the sources' heads.
 
 use super::StoreJob;
 use super::columns::BatchColumns;

@@ -1,4 +1,5 @@
-//! Readers hear of every stored event, and no event waits for a notification (ADR 2).
+//! Readers hear of every stored event, and no event waits for a notification
+//! (docs/design/storage.md#notifications).
 
 use crate::support::{SOURCES, ingest_on, start_ingest, store_plain, wait_for_metric};
 use hooks_core::Secret;

@@ -1,4 +1,5 @@
-//! Replays of any number of events to subscriptions, one batch per request (ADR 48).
+//! Replays of any number of events to subscriptions, one batch per request
+//! (docs/design/delivery.md#bulk-replay).
 
 use crate::events::{EventState, ReplayTargets};
 use crate::push::StateWord;

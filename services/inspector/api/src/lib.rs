@@ -1,5 +1,6 @@
 //! What the inspector shares with hooksctl: the types of its API, and its section of hooks.yaml
-//! (ADR 9). Server and client use the same types, so they cannot disagree.
+//! (docs/design/codebase.md#shared-crates). Server and client use the same types, so they cannot
+//! disagree.
 
 pub mod accounts;
 pub mod audit;

@@ -1,5 +1,5 @@
-//! What is wrong with a source, a subscription or the relay (ADR 47). The inspector decides that;
-//! pages and commands only show it.
+//! What is wrong with a source, a subscription or the relay (docs/design/console.md#problems). The
+//! inspector decides that; pages and commands only show it.
 
 use crate::bulk_replay::EventRange;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};

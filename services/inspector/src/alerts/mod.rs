@@ -1,4 +1,5 @@
-//! Raises an alert for every problem that lasts, and another for its end (ADR 54).
+//! Raises an alert for every problem that lasts, and another for its end
+//! (docs/design/console.md#alerts).
 //!
 //! Twice a minute, one replica of the inspector runs an *evaluation*, which applies the rules of
 //! `problems`. `incidents` compares the problems that they find with the stored incidents,

@@ -1,6 +1,6 @@
-//! Erases the content of events, in two steps (ADR 25). A *plan* searches for events and changes
-//! nothing. The *erasure* then lists its events one by one, so it erases exactly what the
-//! administrator has seen, and never contains the text that was searched for.
+//! Erases the content of events, in two steps (docs/design/storage.md#erasure). A *plan* searches
+//! for events and changes nothing. The *erasure* then lists its events one by one, so it erases
+//! exactly what the administrator has seen, and never contains the text that was searched for.
 
 pub mod api;
 mod needle;

@@ -1,5 +1,7 @@
-//! Replays any number of events to subscriptions, one batch per request (ADR 48). Each batch is a
-//! bulk action (ADR 66), so a repeated request gets the same batch and queues nothing twice.
+//! Replays any number of events to subscriptions, one batch per request
+//! (docs/design/delivery.md#bulk-replay). Each batch is a bulk action
+//! (docs/design/delivery.md#bulk-actions), so a repeated request gets the same batch and queues
+//! nothing twice.
 
 use super::search::Search;
 use super::selection::SCAN_TIME;

@@ -1,4 +1,5 @@
-//! Says what the failing events of a subscription have in common (ADR 58).
+//! Says what the failing events of a subscription have in common
+//! (docs/design/search-and-reports.md#findings).
 //!
 //! A finding quotes the content of events, so it is computed on request and kept only in memory.
 //! Only its own route and page may use it, and never a problem, an alert, a log or a metric.

@@ -1,6 +1,6 @@
 //! The *rule*, which finds what sets failed events apart from delivered ones. It is a pure function
 //! of the samples and their bodies. A wrong finding is worse than none, so the rule is strict, and
-//! ADR 58 explains each threshold.
+//! docs/design/search-and-reports.md#findings explains each threshold.
 //!
 //! A *run* is a series of failures with no delivered event between them. Only the first failure of
 //! a run has a *vote*, so that an outage counts as one piece of evidence however many events it

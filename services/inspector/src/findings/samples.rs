@@ -1,5 +1,5 @@
 //! Chooses the failed and the delivered events that `rule` compares, which are the two *sides* of
-//! the comparison. ADR 58 explains each step.
+//! the comparison. docs/design/search-and-reports.md#findings explains each step.
 
 use std::collections::{HashMap, HashSet};
 

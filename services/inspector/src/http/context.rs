@@ -133,7 +133,8 @@ impl RequestContext {
         keyring.ok_or_else(|| refuse("set HOOKS_SECRET_KEYS for it"))
     }
 
-    /// Whether the caller may get the exact bodies of a source that they may see (ADR 29).
+    /// Whether the caller may get the exact bodies of a source that they may see
+    /// (docs/design/verification.md#masked-credentials).
     pub fn may_read_bodies(&self, source: &str) -> bool {
         let schemes = &self.state.schemes;
         self.caller.reads_credentials() || !schemes.locations(source).has_credential_in_body()

@@ -1,4 +1,5 @@
-//! The one place that decides what is wrong with a source, a subscription or the relay (ADR 47).
+//! The one place that decides what is wrong with a source, a subscription or the relay
+//! (docs/design/console.md#problems).
 //!
 //! `store` reads the facts, and the rules in `relay`, `source`, `subscription`, `failures`,
 //! `unreadable` and `missing` turn them into [`Assessment`]s. Pages and the API use [`Problems`],

@@ -1,5 +1,5 @@
-//! The rules for data that stays longer than its retention says (ADR 44). Only administrators see
-//! these problems.
+//! The rules for data that stays longer than its retention says (docs/design/storage.md#retention).
+//! Only administrators see these problems.
 
 use super::draft::{Assessment, Draft, duration_text};
 use super::relay::subject;

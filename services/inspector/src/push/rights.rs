@@ -1,4 +1,5 @@
-//! Which actions a caller is offered (ADR 39). Each action checks the rights again when it runs.
+//! Which actions a caller is offered (docs/design/console.md#operators). Each action checks the
+//! rights again when it runs.
 
 pub use hooks_inspector_domain::push::rights::{
     IGNORE_FILTER_NEEDS_ADMIN, SKIP_BACKLOG_NEEDS_ADMIN,

@@ -1,6 +1,6 @@
-//! The report, which accounts for every event (ADR 68). The selection finds the events, the books
-//! say what has become of each, and `totals` counts or `listing` lists the result. Both work in
-//! batches, so their memory doesn't grow with the period.
+//! The report, which accounts for every event (docs/design/search-and-reports.md#books). The
+//! selection finds the events, the books say what has become of each, and `totals` counts or
+//! `listing` lists the result. Both work in batches, so their memory doesn't grow with the period.
 
 pub mod api;
 mod fields;

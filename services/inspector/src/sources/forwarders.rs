@@ -1,5 +1,5 @@
 //! Decides which forwarders (running `hooksctl forward` commands) belong to the caller, and how
-//! pages name forwarders and their results (ADR 59).
+//! pages name forwarders and their results (docs/design/codebase.md#forward-results).
 
 use crate::http::RequestContext;
 use hooks_inspector_api::dev::{ADMIN_TOKEN, LISTENER_TOKEN};

@@ -1,5 +1,6 @@
 //! Requests for retries, cancellations and replays that are repeated, or overtake each other
-//! (ADR 66). No worker runs, so the tests write the results of attempts.
+//! (docs/design/delivery.md#bulk-actions). No worker runs, so the tests write the results of
+//! attempts.
 
 use crate::support::push::deliveries;
 use crate::support::replay_results::{attempt, start};

@@ -1,4 +1,5 @@
-//! The formats of alerts, and the URLs of the chat services that need them (ADR 36).
+//! The formats of alerts, and the URLs of the chat services that need them
+//! (docs/design/requests.md#chat-formats).
 
 use hooks_core::text_enum;
 use url::Url;

@@ -77,7 +77,7 @@ pub struct PushSettings {
     #[serde(default = "default_backlog_limit")]
     pub backlog_limit: RetentionSetting,
 
-    /// The time between [maintenance runs](../guides/retention.md#when-events-are-deleted), from
+    /// The time between [maintenance runs](../operate/retention.md#maintenance), from
     /// `1s` to `1d`. Events can outlive their retention by this long. Each run queries every
     /// source, so keep it at `1m` or more. Maintenance is late after three times this long without
     /// a complete run, and at least `10m`.
@@ -145,8 +145,8 @@ pub struct PushSettings {
     #[schemars(extend("x-level" = "unstable"))]
     pub max_lost_claims: u32,
 
-    /// The [database connections](../guides/sizing.md) of one process. With too few, attempts wait
-    /// for large bodies.
+    /// The [database connections](../operate/performance.md#connections) of one process. With too
+    /// few, attempts wait for large bodies.
     #[serde(with = "Count::<MIN_CONNECTIONS, MAX_CONNECTIONS>")]
     #[serde(default = "default::number::<u32, 8>")]
     #[schemars(extend("x-level" = "unstable", "x-reload" = false))]

@@ -1,4 +1,4 @@
-//! The setting `debounce`: one request for a burst of events (ADR 51).
+//! The setting `debounce`: one request for a burst of events (docs/design/delivery.md#debounce).
 
 use hooks_core::FieldError;
 use hooks_input::duration::{self, ExactDuration};

@@ -4,7 +4,8 @@ use hooks_core::text_enum;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// `lag.sql` stops counting a subscription's open deliveries at this number (ADR 31).
+/// `lag.sql` stops counting a subscription's open deliveries at this number
+/// (docs/design/delivery.md#lag).
 const MAX_COUNTED_OPEN: i64 = 10_000;
 
 /// How many events a subscription still has to get, and the age of the oldest.

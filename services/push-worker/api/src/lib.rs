@@ -1,5 +1,5 @@
 //! What the push-worker offers to the inspector and hooksctl: its section of hooks.yaml, and the
-//! settings and states of subscriptions (ADR 9).
+//! settings and states of subscriptions (docs/design/codebase.md#shared-crates).
 
 pub mod alerts;
 pub mod config;

@@ -1,6 +1,6 @@
 //! Some providers authenticate with a fixed credential, such as GitLab's token, which subscriptions
 //! remove by default. This decides whether a receiver may be expecting that credential, so that
-//! users can be told how to forward it (ADR 29).
+//! users can be told how to forward it (docs/design/verification.md#masked-credentials).
 
 use crate::alerts::AlertFormat;
 use crate::settings::SubscriptionSettings;

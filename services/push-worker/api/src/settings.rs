@@ -34,7 +34,7 @@ pub struct SubscriptionSettings {
     pub name: String,
     /// The URL of the receiver.
     pub url: String,
-    /// Only matching events (docs/reference/filters.md): an object, or a string in the short
+    /// Only matching events (docs/guides/filter.md): an object, or a string in the short
     /// form.
     #[schema(schema_with = filter_schema, required = false)]
     pub r#where: Option<Value>,

@@ -179,7 +179,7 @@ mod tests {
     use super::*;
     use sha2::Digest as _;
 
-    /// The test vector in `docs/reference/push-request.md`.
+    /// The test vector in `docs/reference/request.md`.
     #[test]
     fn signature_equals_the_test_vector() {
         let secrets = [Secret::from("s3cret-example-of-16")];

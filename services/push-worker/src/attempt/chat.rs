@@ -1,4 +1,5 @@
-//! Turns an alert into the message that a chat service expects (ADR 36).
+//! Turns an alert into the message that a chat service expects
+//! (docs/design/requests.md#chat-formats).
 
 use hooks_http1::request_target;
 use hooks_outgoing::Draft;

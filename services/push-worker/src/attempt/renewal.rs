@@ -1,5 +1,5 @@
 //! Renews a provider's signature when it has become too old for the receiver to accept
-//! (docs/concepts/stale-signatures.md).
+//! (docs/concepts/guarantees.md#subscriptions-renew-old-signatures).
 //!
 //! Renewal needs the provider's secrets. Ingest *hands them over* by storing them, encrypted, in
 //! the database, so a worker's copy can briefly be out of date.

@@ -1,4 +1,4 @@
-//! Exports a span for each attempt (docs/guides/monitoring.md).
+//! Exports a span for each attempt (docs/operate/monitoring.md).
 
 use crate::attempt::job::Job;
 use crate::work::result::AttemptResult;

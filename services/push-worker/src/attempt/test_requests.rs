@@ -175,7 +175,8 @@ fn test_event(test: &TestRequest) -> Event {
         sequence: 0,
         received_at: test.requested_at,
         // Some schemes sign the event id, so the worker generates it. The id of the test's row
-        // would let the inspector, which writes that row, choose what is signed (ADR 20).
+        // would let the inspector, which writes that row, choose what is signed
+        // (docs/design/verification.md#renewing-signatures).
         event_id: ids::test_id(OffsetDateTime::now_utc()),
         provider_id: None,
         event_type: Some(EVENT_TYPE.to_owned()),

@@ -1,4 +1,4 @@
-//! The time by which maintenance judges what has expired (ADR 44).
+//! The time by which maintenance judges what has expired (docs/design/storage.md#retention).
 //!
 //! If maintenance believed the clock, one run while the clock is a year ahead would delete today's
 //! events. So it keeps a time of its own, which follows the clock at a limited speed.

@@ -1,4 +1,5 @@
-//! Reclaims the disk space of a past day's partition, once most of its events are deleted (ADR 44).
+//! Reclaims the disk space of a past day's partition, once most of its events are deleted
+//! (docs/design/storage.md#retention).
 //!
 //! A single kept event, or a source with a long retention, keeps a whole partition from being
 //! dropped, and new events never reuse the free space in it. `cluster` frees that space by copying

@@ -1,7 +1,8 @@
 //! Finds the events that are past their retention.
 //!
 //! The table `event_days` has a row for each source and day, which shows where expired events are.
-//! Sources without expired events therefore cause no work for a partition (ADR 32).
+//! Sources without expired events therefore cause no work for a partition
+//! (docs/design/storage.md#idle-costs).
 
 use super::error::Error;
 use super::statements;

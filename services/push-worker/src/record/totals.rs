@@ -1,5 +1,6 @@
 //! Counts recorded attempts in memory, and every few seconds adds the counts to `attempt_totals`,
-//! the table behind the console's plots (ADR 41). The recorder never waits for these writes.
+//! the table behind the console's plots (docs/design/search-and-reports.md#attempt-totals). The
+//! recorder never waits for these writes.
 
 use crate::attempt::job::FinishedAttempt;
 use crate::store::{self, Tally, TallyKey};

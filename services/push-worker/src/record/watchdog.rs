@@ -1,6 +1,6 @@
 //! Raises the alert `evaluation.stopped` when no inspector has checked for problems for ten
-//! minutes, because most other alerts depend on those checks (ADR 54). Every worker watches for
-//! this, and the database lets only one of them raise the alert.
+//! minutes, because most other alerts depend on those checks (docs/design/console.md#alerts). Every
+//! worker watches for this, and the database lets only one of them raise the alert.
 
 use crate::attempt::config::LiveConfig;
 use crate::store;

@@ -1,5 +1,6 @@
 -- Adds a worker's batch of counts to `attempt_totals`, the table behind the console's plots
--- (ADR 41). Batches are numbered, so sending the same batch again changes nothing.
+-- (docs/design/search-and-reports.md#attempt-totals). Batches are numbered, so sending the same
+-- batch again changes nothing.
 --
 -- Locks the worker's row of `counted_batches`, and then the totals. Claiming and recording lock
 -- neither, so they never wait for this statement.

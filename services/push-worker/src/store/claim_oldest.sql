@@ -3,7 +3,8 @@
 --
 -- This statement checks those conditions itself, instead of the worker's plan, because the previous
 -- result is often recorded between the claim's two round trips. The plan would miss that result and
--- wait for the next claim, which cost 23 % of the throughput with a database 2 ms away (ADR 62).
+-- wait for the next claim, which cost 23 % of the throughput with a database 2 ms away
+-- (docs/design/delivery.md#planning-a-claim).
 with
 due as materialized (
     select plan.*, oldest.id

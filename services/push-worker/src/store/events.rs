@@ -13,7 +13,7 @@ pub struct FetchedEvent {
     #[from_row(flatten)]
     pub event: Event,
     /// The id of the signature scheme that verified the event, if the worker can renew that
-    /// scheme's signatures (ADR 20).
+    /// scheme's signatures (docs/design/verification.md#renewing-signatures).
     pub verified_scheme: Option<i64>,
     /// The size of the body if it is too large and must be loaded separately.
     #[from_row(rename = "missing")]

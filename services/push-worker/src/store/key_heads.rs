@@ -3,20 +3,20 @@
 //!
 //! # Invariant: one request per key
 //!
-//! Of the unfinished deliveries of an ordering key (ADR 37), at most one has a due time: the **head
-//! of the key**. The others wait behind it. They are `pending` without a due time, and count
-//! towards no limit. If a key has no head, a row in `changed_keys` tells the next claim to choose
-//! one. A delivery becomes the head only under the lock on the cursor row, and only if it has the
-//! key's earliest unfinished event.
+//! Of the unfinished deliveries of an ordering key (docs/design/delivery.md#ordering-keys), at most
+//! one has a due time: the **head of the key**. The others wait behind it. They are `pending`
+//! without a due time, and count towards no limit. If a key has no head, a row in `changed_keys`
+//! tells the next claim to choose one. A delivery becomes the head only under the lock on the
+//! cursor row, and only if it has the key's earliest unfinished event.
 //!
 //! # Invariant: the newest event wins
 //!
-//! With `debounce` (ADR 51), a new delivery waits for the debounce period before it is sent. A
-//! newer event with the same key replaces a pending delivery. The new delivery inherits the old
-//! delivery's `Retry-After` and count of failures, and also its due time if that is earlier. A
-//! delivery is replaced only under the lock on the cursor row, and only by a newer delivery, so the
-//! newest event of a key is never dropped. Replays do not wait, replace nothing and are not
-//! replaced.
+//! With `debounce` (docs/design/delivery.md#debounce), a new delivery waits for the debounce period
+//! before it is sent. A newer event with the same key replaces a pending delivery. The new delivery
+//! inherits the old delivery's `Retry-After` and count of failures, and also its due time if that
+//! is earlier. A delivery is replaced only under the lock on the cursor row, and only by a newer
+//! delivery, so the newest event of a key is never dropped. Replays do not wait, replace nothing
+//! and are not replaced.
 
 use super::lock::LockedSubscription;
 use super::{ADVANCE_KEYS, Error, read_rows};

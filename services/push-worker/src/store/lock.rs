@@ -85,7 +85,7 @@ pub struct LockedSubscription {
     pub is_debounced: bool,
     pub has_script: bool,
 
-    // The window (ADR 21).
+    // The window (docs/design/delivery.md#the-window).
     pub window_size: i32,
     pub window_reason: Option<WindowReason>,
     pub window_version: i64,

@@ -1,7 +1,8 @@
 -- Finds a subscription's newest untried event, and the day on which it arrived. An event is untried
 -- if it has no delivery yet, or if its delivery has used none of its retry budget. The worker sends
--- this event next when it suspects that the oldest events crash the receiver (ADR 21). Returns no
--- row if there is no such event. The transaction must have locked the cursor row.
+-- this event next when it suspects that the oldest events crash the receiver
+-- (docs/design/delivery.md#the-window). Returns no row if there is no such event. The transaction
+-- must have locked the cursor row.
 --
 -- Deliveries that wait behind the head of their ordering key do not qualify (invariant
 -- "one request per key"). Each search ends at its first match, or after `$max_steps` rows.

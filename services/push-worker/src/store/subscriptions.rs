@@ -28,7 +28,7 @@ pub struct StoredSubscription {
     /// For each scheme of the source, the age in seconds after which a signature needs renewal.
     pub renew_after: serde_json::Value,
     /// The provider's secrets, which ingest has stored so that workers can renew signatures
-    /// (ADR 20).
+    /// (docs/design/verification.md#renewing-signatures).
     pub for_renewal: Option<Vec<u8>>,
     /// When ingest read the provider's secrets.
     pub configured_at: Option<OffsetDateTime>,

@@ -1,4 +1,5 @@
-//! Adds counts of attempts to `attempt_totals`, the table behind the console's plots (ADR 41).
+//! Adds counts of attempts to `attempt_totals`, the table behind the console's plots
+//! (docs/design/search-and-reports.md#attempt-totals).
 
 use super::{ADD_TOTALS, Error, column};
 use hooks_core::event::delivery::SubscriptionId;

@@ -21,7 +21,7 @@ pub struct AttemptResult {
     /// The beginning of the response's body, or an extract of a long error.
     pub response: Vec<u8>,
     /// A hash that is equal for responses with the same error, so that the console can group them
-    /// (ADR 61). Only recorded error responses have one.
+    /// (docs/design/search-and-reports.md#handler-errors). Only recorded error responses have one.
     pub error_key: Option<i64>,
     /// The time from sending the request to its response.
     pub response_time: Duration,

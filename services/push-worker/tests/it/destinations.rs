@@ -1,5 +1,5 @@
-//! Conformance: which destinations the worker connects to (docs/reference/subscriptions.md,
-//! "Destinations").
+//! Conformance: which destinations the worker connects to
+//! (docs/guides/deliver.md#deliver-to-private-addresses).
 
 use crate::support::rig::{LONG_WAIT, Rig, SOURCE, settings_context};
 use futures_util::future::BoxFuture;

@@ -1,4 +1,4 @@
-//! Checks the rules of delivery against a model (ADR 53).
+//! Checks the rules of delivery against a model (docs/design/delivery.md#the-model).
 //!
 //! Each seed gives a story. A story that breaks a promise is shrunk before it is printed.
 

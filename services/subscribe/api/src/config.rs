@@ -48,8 +48,8 @@ pub struct SubscribeSettings {
     #[schemars(extend("x-level" = "unstable"))]
     pub backfill_reads: usize,
 
-    /// The [database connections](../guides/sizing.md) of one process. The default is
-    /// `backfill_reads` + 6. With too few, listeners wait to catch up.
+    /// The [database connections](../operate/performance.md#connections) of one process. The
+    /// default is `backfill_reads` + 6. With too few, listeners wait to catch up.
     #[serde(with = "Count::<MIN_CONNECTIONS, MAX_CONNECTIONS>", default)]
     #[schemars(extend("default" = 22, "x-level" = "unstable"))]
     pub max_connections: u32,

@@ -1,4 +1,5 @@
-//! The format of exports: one event per line, as JSON (`docs/reference/export.md`).
+//! The format of exports: one event per line, as JSON
+//! (`docs/guides/search-and-report.md#format-of-an-export`).
 //!
 //! Every line ends with the member `last`, which is true only in the final line, so that an export
 //! that stops early never looks complete. A writer can't know that value until it has looked for

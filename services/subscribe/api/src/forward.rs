@@ -1,5 +1,5 @@
 //! The reports in which `hooksctl forward` tells subscribe how its *target*, the URL to which it
-//! forwards events, has responded (ADR 59).
+//! forwards events, has responded (docs/design/codebase.md#forward-results).
 
 use hooks_core::{FieldError, text_enum};
 use serde::{Deserialize, Serialize};

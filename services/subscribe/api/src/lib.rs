@@ -1,5 +1,5 @@
 //! What subscribe offers to the inspector and hooksctl: its section of hooks.yaml, and the formats
-//! of streams, lists and exports (ADR 9).
+//! of streams, lists and exports (docs/design/codebase.md#shared-crates).
 //! `docs/reference/stream.md` specifies the formats for clients.
 //!
 //! ```

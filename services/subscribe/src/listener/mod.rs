@@ -232,7 +232,7 @@ impl Listener {
             target: hooks_core::service::logging::target::STALE_EVENT,
             source:% = self.feed.source,
             seq = event.sequence,
-            // In this log line, `delivery_id` is the provider's id (ADR 45).
+            // In this log line, `delivery_id` is the provider's id.
             delivery_id = &*event.provider_id,
             age:? = age,
             skew_window:? = skew_window;

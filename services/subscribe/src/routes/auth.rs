@@ -31,7 +31,8 @@ pub(super) async fn authorize(
     Ok(token)
 }
 
-/// Checks that the token may get or test the bodies of a source that it may read (ADR 29).
+/// Checks that the token may get or test the bodies of a source that it may read
+/// (docs/design/verification.md#masked-credentials).
 ///
 /// # Errors
 /// 403 if the bodies have the source's credential, and the token may not see credentials.

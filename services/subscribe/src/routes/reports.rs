@@ -1,5 +1,5 @@
 //! `POST /subscribe/{source}/results`, with which a forwarder reports how its target has responded.
-//! This is the only route that reads a request body (ADR 59).
+//! This is the only route that reads a request body (docs/design/codebase.md#forward-results).
 
 use super::auth;
 use super::input::RequestContext;

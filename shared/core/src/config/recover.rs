@@ -87,7 +87,7 @@ impl RecoverSettings {
 /// # Recovery
 ///
 /// Under `sources.<name>.recover`. For GitHub, set one of `repository`, `organization` and `app`.
-/// See [Handle an outage](../guides/outage.md).
+/// See [Handle an outage](../operate/outages.md).
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "recover", extend("x-reload" = true, "x-read-by" = ["ingest"]))]

@@ -21,7 +21,7 @@ const PUBLIC_KEYS: [&str; 3] = ["preset", "type", "timestamp"];
 ///
 /// Under `sources.<name>`. A name has up to 63 lower-case letters, digits, `_` and `-`, and begins
 /// with a letter or digit. The provider sends to `/ingest/<name>`. The
-/// [provider pages](../providers/README.md) say which keys each provider needs.
+/// [provider pages](providers.md) say which keys each provider needs.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "source", extend("x-reload" = true, "x-read-by" = ["ingest"]))]
@@ -39,7 +39,7 @@ pub(super) struct SourceKeys {
     secret: Written<SecretText>,
 
     /// Up to 10 secrets, of which one must match. Use it to
-    /// [rotate a secret](../guides/rotate-secrets.md).
+    /// [rotate a secret](../operate/team.md#rotate-secrets).
     #[serde(default)]
     #[schemars(length(min = 1))]
     secrets: Written<Vec<SecretText>>,
@@ -65,7 +65,7 @@ pub(super) struct SourceKeys {
     public_url: Option<String>,
 
     /// The accepted HTTP methods, in capital letters. Others get 405.
-    /// [Some presets](verifiers.md#methods) add to the default.
+    /// [Some presets](verifiers.md#methods-and-responses) add to the default.
     #[schemars(length(min = 1), inner(pattern(r"^[A-Z-]+$|\$\{")))]
     #[schemars(extend("default" = ["POST", "PUT"]))]
     methods: Option<Vec<String>>,
@@ -99,13 +99,13 @@ pub(super) struct SourceKeys {
     paused: bool,
 
     /// Lets push-workers, and replays in the folder of `hooksctl dev`, renew the provider's
-    /// [stale signatures](../concepts/stale-signatures.md).
+    /// [stale signatures](../concepts/guarantees.md#subscriptions-renew-old-signatures).
     #[serde(default = "default::yes")]
     #[schemars(extend("x-read-by" = ["ingest", "inspector"]))]
     renew_signatures: bool,
 
-    /// Raises an [alert](../guides/alerts.md) of the kind `silent` after this time without an
-    /// event. At least `1m`.
+    /// Raises an [alert](../operate/monitoring.md#send-alerts-to-your-chat) of the kind `silent`
+    /// after this time without an event. At least `1m`.
     #[serde(with = "Span::<MINUTE>", default)]
     expect_every: Option<Duration>,
 

@@ -35,8 +35,8 @@ pub struct TopLevelKeys {
     #[schemars(extend("propertyNames" = {"pattern": "^[a-z0-9][a-z0-9_-]{0,62}$"}))]
     sources: Written<BTreeMap<String, SourceKeys>>,
 
-    /// Whether administrators can create [managed sources](sources.md), which the database stores.
-    /// With `false`, the existing ones get 404 and keep their events.
+    /// Whether administrators can create [managed sources](../guides/connect-a-provider.md), which
+    /// the database stores. With `false`, the existing ones get 404 and keep their events.
     #[serde(default = "default::yes")]
     #[schemars(extend("x-reload" = true))]
     managed_sources: bool,
@@ -54,14 +54,14 @@ pub struct TopLevelKeys {
     #[schemars(extend("x-reload" = true, "x-read-by" = ["ingest", "inspector"]))]
     ingest_url: Option<String>,
 
-    /// How long events are [stored](../guides/retention.md), at least `60s`. It applies to
+    /// How long events are [stored](../operate/retention.md), at least `60s`. It applies to
     /// `hooks.system` and to every source without its own.
     #[serde(default)]
     #[schemars(extend("x-reload" = true, "x-read-by" = ["ingest", "push-worker"]))]
     retention: RetentionSetting,
 
-    /// How long a repeated request counts as a [duplicate](../concepts/duplicates.md), from `1s` to
-    /// `72h`.
+    /// How long a repeated request counts as a
+    /// [duplicate](../concepts/guarantees.md#providers-retries), from `1s` to `72h`.
     #[schemars(extend("x-otherwise" = "`72h`, or `24h` for an `Idempotency-Key`"))]
     #[schemars(extend("x-reload" = true, "x-read-by" = ["ingest"]))]
     dedupe_window: Option<DedupeWindow>,

@@ -9,8 +9,8 @@ hooks_postgres::statements! {
              hooks_relay.log_version() as log_version";
 }
 
-/// The revision of the event log. It changes with every erasure (ADR 25), and whenever the log may
-/// have lost events (ADR 17).
+/// The revision of the event log. It changes with every erasure (docs/design/storage.md#erasure),
+/// and whenever the log may have lost events (docs/design/storage.md#restores).
 ///
 /// Read the revision before you read events, and keep those events only while it stays the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, FromRow)]

@@ -10,14 +10,15 @@ use std::time::Duration;
 /// The scope for everything that only administrators may do.
 pub const ADMIN_SCOPE: &str = "admin";
 
-/// With this scope, a personal token has an operator's rights for the sources it can read (ADR 39).
+/// With this scope, a personal token has an operator's rights for the sources it can read
+/// (docs/design/console.md#operators).
 pub const OPERATOR_SCOPE: &str = "operator";
 
 /// With this scope, a token acts as its owner: it sees the same sources and can change the account.
 pub const ACCOUNT_SCOPE: &str = "account";
 
-/// With this scope, subscribe does not mask reusable credentials in headers (ADR 29). `admin`
-/// includes it.
+/// With this scope, subscribe does not mask reusable credentials in headers
+/// (docs/design/verification.md#masked-credentials). `admin` includes it.
 pub const CREDENTIALS_SCOPE: &str = "credentials";
 
 /// Whether a scope is one of the four above. Any other scope is the name of a source.

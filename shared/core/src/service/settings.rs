@@ -12,6 +12,6 @@ pub trait ServiceConfig: ReadConfig + Deref<Target = Config> {
     fn max_connections(&self) -> u32;
 
     /// The retention settings that the service records in the database, so that maintenance can
-    /// compare them with its own hooks.yaml (ADR 44).
+    /// compare them with its own hooks.yaml (docs/design/storage.md#retention).
     fn retention_settings(&self) -> RetentionSettings;
 }

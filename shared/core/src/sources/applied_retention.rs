@@ -2,7 +2,8 @@
 //!
 //! The services record in the database which retention they use. Maintenance compares that with its
 //! own hooks.yaml (*the file*), and the longer value wins, so that one outdated copy of the file
-//! cannot delete data early. A key that the file lacks never shortens a recorded value (ADR 44).
+//! cannot delete data early. A key that the file lacks never shortens a recorded value
+//! (docs/design/storage.md#retention).
 
 use super::{RecordedRetentions, SourcesSnapshot};
 use crate::config::retention_key::{AUDIT, BACKLOG_LIMIT, HISTORY};

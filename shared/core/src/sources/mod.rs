@@ -1,5 +1,5 @@
 //! The sources that a service serves: the sources in `hooks.yaml`, and the managed sources in the
-//! database (ADR 24).
+//! database (docs/design/ingest.md#managed-sources).
 //!
 //! A [`SourcesSnapshot`] has both kinds and never changes. [`LiveSources`] replaces it when the
 //! file or a row changes, or a secret expires.

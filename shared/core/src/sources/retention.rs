@@ -1,5 +1,6 @@
 //! The retentions that the services have recorded in the database, and what a configuration may
-//! change about them: only a key that somebody has written shortens one (ADR 44).
+//! change about them: only a key that somebody has written shortens one
+//! (docs/design/storage.md#retention).
 
 use crate::config::{Config, Retention, RetentionSetting, Source};
 use hooks_postgres::{Connection, StoreError, query};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::cmp::Ordering;
 
 /// The maximum size of a filter. Together with the next two limits, it bounds the work for each
-/// event (see filters.md).
+/// event (see docs/guides/filter.md).
 pub const MAX_BYTES: usize = 8 * 1024;
 /// The maximum nesting depth of objects and lists in a filter.
 const MAX_DEPTH: usize = 16;

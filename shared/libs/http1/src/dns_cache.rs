@@ -1,5 +1,5 @@
 //! A DNS cache. Concurrent requests for a host name share one lookup, and its result is kept for a
-//! few seconds (ADR 8).
+//! few seconds (docs/design/requests.md#http-client).
 //!
 //! We need it because the system's resolver has no cache, and blocks a thread for each lookup.
 

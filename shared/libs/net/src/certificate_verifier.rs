@@ -38,7 +38,8 @@ pub struct TrustedCertificates {
 
 /// A verifier of server certificates that can skip some of the standard checks.
 ///
-/// Whatever it accepts, the server must prove that it has the certificate's key (ADR 34).
+/// Whatever it accepts, the server must prove that it has the certificate's key
+/// (docs/design/requests.md#unusual-certificates).
 #[derive(Debug)]
 pub struct LenientVerifier {
     trusted: Option<TrustedCertificates>,

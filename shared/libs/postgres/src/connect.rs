@@ -1,6 +1,6 @@
 //! Opens a database connection, trying the URL's hosts one after another. Each address of each host
 //! gets its own time limit, which covers the socket, TLS, the login and the session's settings
-//! together (ADR 27).
+//! together (docs/design/ingest.md#database-outages).
 
 use super::connection::ServerAccess;
 use super::hosts::DatabaseServer;

@@ -1,4 +1,5 @@
-//! The hosts of a database URL, and what this process has learned about them (ADR 27).
+//! The hosts of a database URL, and what this process has learned about them
+//! (docs/design/ingest.md#database-outages).
 
 use parking_lot::Mutex;
 use rand::seq::SliceRandom as _;

@@ -1,4 +1,4 @@
-//! Named parameters in SQL, such as `$source` (ADR 46).
+//! Named parameters in SQL, such as `$source` (docs/design/codebase.md#named-parameters).
 //!
 //! PostgreSQL knows only numbered parameters, so names are numbered in the order in which they
 //! first appear in the statement. [`number_parameters`] applies that rule to the text, and

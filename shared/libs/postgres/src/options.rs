@@ -70,7 +70,8 @@ impl ConnectionOptions {
     /// ms.
     ///
     /// The isolation level and `synchronous_commit` are only session defaults, which a transaction
-    /// pooler loses. Transactions that depend on these settings therefore set them again (ADR 52).
+    /// pooler loses. Transactions that depend on these settings therefore set them again
+    /// (docs/design/storage.md#durability).
     pub(super) fn settings(&self) -> String {
         let millis = |limit: Duration| limit.as_millis().to_string();
         let plan_cache_mode = if self.generic_plans {

@@ -7,7 +7,7 @@ use std::time::Instant;
 use tokio_postgres::Error;
 
 /// Begins the transaction of a poll. Its settings are local, so that they affect neither the
-/// session's other statements (ADR 4) nor a pooler's next client.
+/// session's other statements (docs/design/storage.md#time-bounds) nor a pooler's next client.
 ///
 /// With `enable_sort = off`, `order by` uses an index even if the plan was made for an empty table.
 /// Sequential scans stay allowed, because some polls read a whole table.

@@ -1,6 +1,6 @@
-//! Gives up a connection whose server does not respond (ADR 27). TCP cannot notice a frozen server,
-//! because the server's kernel still acknowledges every packet. So while a statement waits, a
-//! watchdog *probes* the server by opening a new connection.
+//! Gives up a connection whose server does not respond (docs/design/ingest.md#database-outages).
+//! TCP cannot notice a frozen server, because the server's kernel still acknowledges every packet.
+//! So while a statement waits, a watchdog *probes* the server by opening a new connection.
 //!
 //! Giving up means closing the socket. We never send a cancel request, because it would end a
 //! commit's wait for a synchronous standby, and the server would report success for a commit that

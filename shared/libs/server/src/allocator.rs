@@ -1,5 +1,6 @@
 //! Returns large blocks of memory to the kernel as soon as they are freed. Allocators normally keep
-//! such blocks for reuse, which doubled the memory that large bodies took (ADR 30).
+//! such blocks for reuse, which doubled the memory that large bodies took
+//! (docs/design/ingest.md#bounded-memory).
 
 use std::alloc::{GlobalAlloc, Layout, System};
 

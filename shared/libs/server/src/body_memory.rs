@@ -1,4 +1,5 @@
-//! Limits the memory that stored bodies take while a service sends or examines them (ADR 30).
+//! Limits the memory that stored bodies take while a service sends or examines them
+//! (docs/design/ingest.md#bounded-memory).
 
 use crate::quota::Quota;
 use bytes::Bytes;

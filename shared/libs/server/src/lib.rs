@@ -1,5 +1,5 @@
 //! The HTTP server of every port. It bounds what a client can cost before it has proved who it is
-//! (ADR 30):
+//! (docs/design/ingest.md#bounded-memory):
 //! - the *head* of a request (its request line and headers) must arrive within a time limit;
 //! - a connection handles one request at a time;
 //! - connections share a memory budget. When memory or file descriptors run short, the oldest

@@ -1,4 +1,5 @@
-//! Shares a limit among authenticated clients, so that none of them can use all of it (ADR 30).
+//! Shares a limit among authenticated clients, so that none of them can use all of it
+//! (docs/design/ingest.md#bounded-memory).
 //!
 //! A client may take more only if it leaves as much free for others as it already uses, though it
 //! never has to leave more than a fixed *reserve*. So one client can use everything except the

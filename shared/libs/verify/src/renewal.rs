@@ -1,6 +1,6 @@
 //! Renews the provider's signature of a stored event, for receivers that reject old signatures. A
 //! new signature must not vouch for more than the old one did
-//! (docs/adr/0020-renewing-signatures.md).
+//! (docs/design/verification.md#renewing-signatures).
 
 use crate::config::report::ValidationReport;
 use crate::config::scheme_tree::{self, Table};

@@ -63,7 +63,7 @@ pub struct VerifiedEvent {
 }
 
 /// How to tell which of the provider's webhooks has sent a request. Two webhooks can send the same
-/// event, and each has its own receivers (docs/adr/0063-what-makes-another-event.md).
+/// event, and each has its own receivers (docs/design/verification.md#equal-keys).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Endpoint {
     /// Another URL is another webhook, because a provider retries to the same one.
@@ -91,7 +91,7 @@ pub enum DuplicatePolicy {
     /// means that somebody asked for a redelivery.
     Redelivery,
     /// The id is ignored, because it is not signed. Instead, the body without its signed time
-    /// identifies the event (docs/adr/0035-late-retries.md).
+    /// identifies the event (docs/design/verification.md#late-retries).
     SignedBody,
 }
 
@@ -317,7 +317,7 @@ pub(super) fn type_text(bytes: &[u8]) -> Option<String> {
 /// a quarter of this.
 const MAX_TYPES_BYTES: usize = 4096;
 
-/// The separator of a batch's types (docs/reference/filters.md, "Batches").
+/// The separator of a batch's types (docs/guides/filter.md#what-a-filter-sees).
 const TYPE_SEPARATOR: &str = ", ";
 
 /// Joins the distinct event types of a batch's items, in order of appearance.

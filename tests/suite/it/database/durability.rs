@@ -1,5 +1,5 @@
-//! What hooks promises does not depend on the server's settings (ADR 52). `.ci/run power_cut` shows
-//! the same with real losses.
+//! What hooks promises does not depend on the server's settings
+//! (docs/design/storage.md#durability). `.ci/run power_cut` shows the same with real losses.
 
 use crate::support::{shop_relay, store_event};
 use hooks_testkit::db::TestDb;

@@ -1,4 +1,4 @@
-//! Replays of more events than one batch holds (ADR 48).
+//! Replays of more events than one batch holds (docs/design/delivery.md#bulk-replay).
 
 use crate::support::bulk_replay::{expect_success, received, replay, run, start};
 use hooks_testkit::db::TestDb;

@@ -1,4 +1,4 @@
-//! Tests the spans that services send to a collector (docs/guides/monitoring.md). One trace
+//! Tests the spans that services send to a collector (docs/operate/monitoring.md). One trace
 //! connects the provider's span, ingest, and each push attempt, although ingest and the push worker
 //! never talk to each other.
 

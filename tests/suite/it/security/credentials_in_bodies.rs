@@ -1,4 +1,5 @@
-//! A body that has the source's credential needs the scope `credentials` (ADR 29).
+//! A body that has the source's credential needs the scope `credentials`
+//! (docs/design/verification.md#masked-credentials).
 
 use crate::support::reusable_credentials::{DOOR, cookie_of_ada, listener, plaintext, read};
 use crate::support::{KEY, store_event, whole_relay, with_sources};

@@ -1,4 +1,5 @@
-//! Reading events does not give the right to send them (ADR 29).
+//! Reading events does not give the right to send them
+//! (docs/design/verification.md#masked-credentials).
 
 use crate::support::receiver_outage::arrivals;
 use crate::support::reusable_credentials::{

@@ -1,4 +1,5 @@
-//! If psql or curl connects, hooks does too, or it says why not (ADR 34).
+//! If psql or curl connects, hooks does too, or it says why not
+//! (docs/design/requests.md#unusual-certificates).
 
 mod postgres;
 mod receivers;

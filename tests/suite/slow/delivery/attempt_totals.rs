@@ -1,4 +1,4 @@
-//! The plots count every attempt once (ADR 41).
+//! The plots count every attempt once (docs/design/search-and-reports.md#attempt-totals).
 
 use crate::support::attempt_totals::wait_for_total;
 use crate::support::{PUSHING, shop_relay};

@@ -1,4 +1,4 @@
-//! Replays of more events than one batch holds (ADR 48).
+//! Replays of more events than one batch holds (docs/design/delivery.md#bulk-replay).
 
 use crate::support::bulk_replay::{
     DELIVERED, expect_success, received, replay, run, start, start_with_repeated_id,

@@ -1,5 +1,5 @@
 //! Retries, cancellations and replays with a distant database, whose responses get lost on their
-//! way to hooksctl (ADR 66).
+//! way to hooksctl (docs/design/delivery.md#bulk-actions).
 
 use crate::support::bulk_replay::{received, run, start};
 use crate::support::shop_relay;

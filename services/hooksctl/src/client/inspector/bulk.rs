@@ -1,5 +1,5 @@
-//! Retries and cancellations of any number of deliveries (ADR 66). With an `action_id`, these
-//! methods send their request until the action is finished.
+//! Retries and cancellations of any number of deliveries (docs/design/delivery.md#bulk-actions).
+//! With an `action_id`, these methods send their request until the action is finished.
 
 use super::Inspector;
 use anyhow::Result;

@@ -1,5 +1,5 @@
 //! `hooksctl admin after-restore`: says whether a restored database is the real relay's or a copy,
-//! and raises its event numbers (ADR 17).
+//! and raises its event numbers (docs/design/storage.md#restores).
 
 use crate::args::Global;
 use crate::database::{self, restore, store};
@@ -10,7 +10,7 @@ use hooks_inspector_domain::store::restore::{RestoreState, state};
 use hooks_postgres::{ConnectionOptions, query};
 use serde_json::json;
 
-/// What a restore undoes, and how to start safely. `guides/back-up.md` has the details.
+/// What a restore undoes, and how to start safely. `docs/operate/backup.md` has the details.
 const RESTORE_ADVICE: &str = "\
 Every change since the backup is undone. Withdrawn secrets, revoked tokens, old passwords and \
 deactivated users work again, and newer secrets do not. Deleted sources and subscriptions, erased \

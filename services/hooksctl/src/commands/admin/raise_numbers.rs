@@ -1,4 +1,5 @@
-//! `hooksctl admin after-failover`: raises the event numbers of all sources (ADR 17).
+//! `hooksctl admin after-failover`: raises the event numbers of all sources
+//! (docs/design/storage.md#restores).
 
 use crate::args::Global;
 use crate::database::{self, restore};

@@ -1,4 +1,5 @@
-//! Reports the results of `forward` to the relay, so that the console can show them (ADR 59).
+//! Reports the results of `forward` to the relay, so that the console can show them
+//! (docs/design/codebase.md#forward-results).
 //!
 //! Forwarding never waits for this. In the background, the secrets in each result are masked and
 //! the result is sent. Results are discarded if they pile up or the relay doesn't take them.

@@ -1,4 +1,5 @@
-//! Replays any number of events to subscriptions, one batch per request (ADR 48).
+//! Replays any number of events to subscriptions, one batch per request
+//! (docs/design/delivery.md#bulk-replay).
 
 use super::plan::{self, ReplayPlan};
 use super::{Args, ReplayScope};

@@ -47,8 +47,8 @@ pub struct InspectorSettings {
     #[schemars(extend("x-read-by" = ["inspector", "push-worker"]))]
     pub audit_retention: RetentionSetting,
 
-    /// The [database connections](../guides/sizing.md) of one process. With too few, pages wait for
-    /// each other.
+    /// The [database connections](../operate/performance.md#connections) of one process. With too
+    /// few, pages wait for each other.
     #[serde(
         with = "Count::<3, MAX_CONNECTIONS>",
         default = "default::number::<u32, 10>"
@@ -57,8 +57,8 @@ pub struct InspectorSettings {
     pub max_connections: u32,
 
     /// A URL that the inspector requests twice a minute while
-    /// [alerts can arrive](../guides/alerts.md#notice-when-hooks-itself-is-down). It is a secret,
-    /// so take it from a variable, which only the inspector needs. An empty value means no
+    /// [alerts can arrive](../operate/monitoring.md#notice-when-hooks-itself-is-down). It is a
+    /// secret, so take it from a variable, which only the inspector needs. An empty value means no
     /// heartbeat.
     #[serde(rename = "heartbeat_url", default)]
     #[schemars(with = "HttpUrl")]

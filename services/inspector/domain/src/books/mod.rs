@@ -1,5 +1,5 @@
-//! The *books* say what has become of each event for each subscription (ADR 68). Reports count and
-//! list their entries.
+//! The *books* say what has become of each event for each subscription
+//! (docs/design/search-and-reports.md#books). Reports count and list their entries.
 
 mod rules;
 pub mod store;

@@ -1,5 +1,5 @@
 //! Queues one batch of a replay for a *recipient*, which is a subscription that the events are
-//! replayed to (ADR 48).
+//! replayed to (docs/design/delivery.md#bulk-replay).
 
 use super::bulk_action::{self, ActionKey, NewStep, Progress, Run, Step};
 use super::error::OperatorError;

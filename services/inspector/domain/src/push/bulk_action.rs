@@ -1,4 +1,5 @@
-//! The mechanism behind retries, cancellations and the batches of a replay (ADR 66).
+//! The mechanism behind retries, cancellations and the batches of a replay
+//! (docs/design/delivery.md#bulk-actions).
 //!
 //! A *bulk action* begins with one transaction that lists everything it has to do, divided into
 //! *steps*. Each step changes one subscription, and the transaction that does so also marks the
@@ -7,9 +8,9 @@
 //!
 //! # Invariant: bulk actions act as one
 //!
-//! A subscription that delivers in order starts no request between the steps of an action (ADR 53),
-//! because each step but the last puts a *hold* on it. If the action is interrupted, the hold
-//! expires after 30 seconds.
+//! A subscription that delivers in order starts no request between the steps of an action
+//! (docs/design/delivery.md#the-model), because each step but the last puts a *hold* on it. If the
+//! action is interrupted, the hold expires after 30 seconds.
 
 use super::error::OperatorError;
 use super::rights::{OperatorAction, authorize};

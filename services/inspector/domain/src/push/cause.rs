@@ -111,7 +111,8 @@ impl<'a> FromSql<'a> for Cause {
 pub const MAX_ERROR_GROUPS: usize = 5;
 
 /// Selects among the responses with one HTTP status by their *error key* (`attempts.error_key`).
-/// Responses with similar error messages have the same key (ADR 61).
+/// Responses with similar error messages have the same key
+/// (docs/design/search-and-reports.md#handler-errors).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ErrorKeys {
     /// Every response.

@@ -1,5 +1,5 @@
 //! Finds the newest event for a set of ordering keys. With `debounce`, a bulk retry must not send a
-//! failed event if its key has a newer one (ADR 51).
+//! failed event if its key has a newer one (docs/design/delivery.md#debounce).
 //!
 //! Finished deliveries are not indexed by key, because that would add a write to every recorded
 //! result. So this module scans all of the subscription's deliveries after the oldest failed one.

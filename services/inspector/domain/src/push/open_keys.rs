@@ -1,6 +1,6 @@
 //! Assigns ordering keys to a subscription's *open* deliveries (pending or being sent) when an
 //! ordering key or `debounce` replaces `ordered`. Without keys, later events would overtake them
-//! (ADR 37).
+//! (docs/design/delivery.md#ordering-keys).
 
 use super::error::OperatorError;
 use super::recipients::key_hash;

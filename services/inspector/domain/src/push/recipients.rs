@@ -1,5 +1,5 @@
 //! Applies a subscription's filter and ordering key to stored events, before they are replayed or
-//! retried (ADR 33).
+//! retried (docs/design/delivery.md#sending-again).
 
 use super::error::OperatorError;
 use super::store::statements::{RECIPIENT, RECIPIENTS};

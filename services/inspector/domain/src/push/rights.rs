@@ -1,4 +1,4 @@
-//! What an operator may do with a subscription (ADR 39).
+//! What an operator may do with a subscription (docs/design/console.md#operators).
 
 use super::error::OperatorError;
 use super::store::statements::ACTOR_RIGHTS;

@@ -1,4 +1,4 @@
-//! Whether the database is a restored dump or a copy (ADR 17).
+//! Whether the database is a restored dump or a copy (docs/design/storage.md#restores).
 
 use hooks_postgres::{Connection, query};
 use tokio_postgres::Error;

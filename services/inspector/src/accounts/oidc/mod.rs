@@ -1,5 +1,5 @@
-//! Single sign-on with OpenID Connect (ADR 38). An account is identified by the issuer and the
-//! subject of its ID token, never by an email address.
+//! Single sign-on with OpenID Connect (docs/design/console.md#single-sign-on). An account is
+//! identified by the issuer and the subject of its ID token, never by an email address.
 
 mod failure;
 pub mod flow;

@@ -52,7 +52,8 @@ select kind, subject, subject_kind, severity, since, opened_at, absent_since, de
         when delivery.state = 'cancelled' and delivery.replaced_by is null then 'cancelled'
         when incident.kind = 'failing' and subscription.recovered_at > incident.since
             then 'repaired'
-        -- The rules can miss a retry in the middle of a backlog (ADR 47), or after a pause.
+        -- The rules can miss a retry in the middle of a backlog (docs/design/console.md#problems),
+        -- or after a pause.
         when incident.kind in ('failing', 'retrying', 'failed_deliveries')
             and delivery.state in ('pending', 'processing') then null
         when incident.kind = 'failing' and delivery.state is distinct from 'delivered'

@@ -31,7 +31,7 @@ hooks_postgres::statements! {
          where (select next_at from hooks_relay.alert_evaluation) > now() - interval '1 minute'";
 
     /// When the oldest event was received that a subscription tried around a time, from the
-    /// narrowest bar of its plots that is left (ADR 41).
+    /// narrowest bar of its plots that is left (docs/design/search-and-reports.md#attempt-totals).
     OLDEST_TRIED_EVENT =
         "select first_received_at from hooks_relay.attempt_totals
          where source = $source and subscription_id = $subscription_id

@@ -1,4 +1,5 @@
-//! Lets the forms of retries and cancellations be sent any number of times (ADR 66).
+//! Lets the forms of retries and cancellations be sent any number of times
+//! (docs/design/delivery.md#bulk-actions).
 
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};

@@ -45,7 +45,7 @@ pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> 
         question: format!("Erase {event}?"),
         consequence: html! {
             "You cannot undo this. Backups and receivers keep their copies: see "
-            a href="/help/guides/erase" { "Erase a person's data" } "."
+            a href="/help/operate/retention#erase-a-persons-data" { "Erase a person's data" } "."
         },
         facts: facts.map(|(name, text)| (name, prose(text))).into(),
         action: format!("{event_page}/erase"),

@@ -65,7 +65,7 @@ pub(crate) async fn show(
                     (copyable("receipt", &receipt.to_string()))
                     p.hint {
                         "Keep this line in a file, so that you can "
-                        a href="/help/guides/erase#erase-again-after-a-restore" {
+                        a href="/help/operate/retention#erase-again-after-a-restore" {
                             "erase the event again after a restore"
                         } "."
                     }

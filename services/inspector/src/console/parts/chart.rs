@@ -1,4 +1,5 @@
-//! The plots of attempts and response times, and the success rate (ADR 41).
+//! The plots of attempts and response times, and the success rate
+//! (docs/design/search-and-reports.md#attempt-totals).
 
 use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;

@@ -32,7 +32,7 @@ pub struct Bar {
     pub count: i64,
     pub failed: i64,
     /// When the counted events arrived. If the bar counts attempts, their events may have arrived
-    /// days before the slot (ADR 41).
+    /// days before the slot (docs/design/search-and-reports.md#attempt-totals).
     pub events: Range<OffsetDateTime>,
 }
 

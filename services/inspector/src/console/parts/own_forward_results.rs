@@ -1,4 +1,5 @@
-//! What the caller's own `hooksctl forward` has reported for the events of a list (ADR 59).
+//! What the caller's own `hooksctl forward` has reported for the events of a list
+//! (docs/design/codebase.md#forward-results).
 
 use crate::event_log::store::events::EventRow;
 use crate::http::RequestContext;

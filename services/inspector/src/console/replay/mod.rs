@@ -1,5 +1,6 @@
-//! The two pages of a replay (ADR 48). The *plan* counts what each subscription would get and asks
-//! who should receive the events. The second page then shows the progress.
+//! The two pages of a replay (docs/design/delivery.md#bulk-replay). The *plan* counts what each
+//! subscription would get and asks who should receive the events. The second page then shows the
+//! progress.
 
 pub(super) mod plan;
 pub mod progress;

@@ -1,6 +1,6 @@
 //! A page with a subscription's *findings*, which say what its failing events have in common
-//! (ADR 58). On other pages, `findings.js` loads this page and shows each finding beside the failures
-//! that it explains.
+//! (docs/design/search-and-reports.md#findings). On other pages, `findings.js` loads this page and
+//! shows each finding beside the failures that it explains.
 
 use crate::events::search::search_for;
 use crate::http::error::Error;

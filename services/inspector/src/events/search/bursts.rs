@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 /// More events per second than this, over all sources, are a burst. It is about what the indexer
-/// can keep up with (ADR 13).
+/// can keep up with (docs/design/search-and-reports.md#search-index).
 const BURST_RATE: f64 = 1_000.0;
 /// Up to this many events that arrive together never count as a burst, whatever their rate.
 const MIN_EVENTS: f64 = 200.0;

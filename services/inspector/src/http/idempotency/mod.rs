@@ -1,4 +1,5 @@
-//! Makes a request that arrives twice act once, and gives both the same response (ADR 67).
+//! Makes a request that arrives twice act once, and gives both the same response
+//! (docs/design/console.md#forms-act-once).
 //!
 //! A client of the API names its request with the header `Idempotency-Key`, and a page names each
 //! of its forms with a hidden field.

@@ -1,4 +1,5 @@
-//! Says which bulk action a request is for, and how long it may work on it (ADR 66).
+//! Says which bulk action a request is for, and how long it may work on it
+//! (docs/design/delivery.md#bulk-actions).
 
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};

@@ -8,9 +8,9 @@
 -- way, the overview's plots cost the same with any number of sources and subscriptions. The totals
 -- leave out the relay's own events, as the overview does.
 --
--- Idle subjects store no rows (ADR 32), so only the totals show in which minutes samples were
--- taken. A gauge without a row in such a minute was 0. The counter `event_count` has a row before
--- and after each change, and at least one row for every source.
+-- Idle subjects store no rows (docs/design/storage.md#idle-costs), so only the totals show in which
+-- minutes samples were taken. A gauge without a row in such a minute was 0. The counter
+-- `event_count` has a row before and after each change, and at least one row for every source.
 with readings (series, subject, value) as (
     -- The current value of every subject of every series.
     select 'event_count', source, hooks_relay.count_events(source, 0, last_sequence)

@@ -1,4 +1,5 @@
-//! Finds a handler's error in its response, without knowing which framework wrote it (ADR 61).
+//! Finds a handler's error in its response, without knowing which framework wrote it
+//! (docs/design/search-and-reports.md#handler-errors).
 //!
 //! The *headline* is the error message in one line, and the *error key* is a hash that groups
 //! similar errors. A *dump* is a list of variables or headers, as debug pages have. Dumps are never

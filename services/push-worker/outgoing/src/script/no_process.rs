@@ -1,4 +1,5 @@
-//! Replaces `process.rs` on Windows, for which there is no sandbox (ADR 56).
+//! Replaces `process.rs` on Windows, for which there is no sandbox
+//! (docs/design/codebase.md#platforms).
 
 use super::ScriptError;
 use super::protocol::JobOutput;

@@ -26,7 +26,7 @@ pub const MAX_PER_SUBSCRIPTION: usize = 100;
 
 /// A subscription with a broken receiver is *throttled* once this many of its deliveries wait for a
 /// retry, which means that its first attempts are slowed down. Otherwise a long backlog would move
-/// from the log into `deliveries`, only to fail there (ADR 21).
+/// from the log into `deliveries`, only to fail there (docs/design/delivery.md#the-window).
 const THROTTLE_BACKLOG: i32 = 1000;
 /// A receiver that has worked before counts as broken after it has failed for this long.
 const THROTTLE_DELAY: Duration = Duration::from_secs(60);
@@ -229,7 +229,7 @@ fn may_have_untried(subscription: &LockedSubscription) -> bool {
 fn retry_share(subscription: &LockedSubscription, quota: Quota) -> usize {
     // A window of one cannot be halved, so retries and first attempts alternate instead. While the
     // receiver keeps causing pauses, retries do not get that share, because a retry that crashes
-    // the receiver would cause yet another pause (ADR 21).
+    // the receiver would cause yet another pause (docs/design/delivery.md#the-window).
     let follows_first_attempt = subscription.last_new_at >= subscription.last_claimed_at;
     let is_retry_next = follows_first_attempt && subscription.backoff_seconds == 0.0;
 
@@ -261,7 +261,8 @@ fn throttle_limit(subscription: &LockedSubscription) -> usize {
 }
 
 /// Whether to send the newest untried event next. A receiver that does not respond may be down, but
-/// it may also be crashing on the oldest events, which would then hold up all others (ADR 21).
+/// it may also be crashing on the oldest events, which would then hold up all others
+/// (docs/design/delivery.md#the-window).
 ///
 /// The newest event is tried after every second pause that a missing response has caused. Each
 /// pause increases the window's version by one, so an even version marks every second pause.

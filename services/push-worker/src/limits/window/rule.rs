@@ -1,5 +1,5 @@
 //! The rule that sizes a subscription's window. It does no I/O and reads no clock.
-//! docs/adr/0021-the-window.md explains where its numbers come from.
+//! docs/design/delivery.md#the-window explains where its numbers come from.
 //!
 //! Requests are evaluated in *rounds*, which are groups of consecutive requests. A round is
 //! compared with the *baseline*: the receiver's response time and failure rate at a window of

@@ -12,7 +12,8 @@ cross join lateral (
 left join hooks_relay.partition_usage measurement on measurement.day = parsed_name.day
 where attachment.inhparent = 'hooks_relay.events'::regclass
     and not attachment.inhdetachpending
-    -- Ingest usually reads four days back: the longest `dedupe_window`, and a margin (ADR 44).
+    -- Ingest usually reads four days back: the longest `dedupe_window`, and a margin
+    -- (docs/design/storage.md#retention).
     and parsed_name.day < (now() at time zone 'UTC')::date - 4
     -- Skip a partition whose file has changed, because it was compacted after its measurement.
     and coalesce(measurement.filenode = day_table.relfilenode, true)

@@ -1,5 +1,5 @@
-//! The model of delivery (ADR 53). `driver.rs` plays a story (`story.rs`) on PostgreSQL, and
-//! `reference.rs` says whether the promises of the documents hold.
+//! The model of delivery (docs/design/delivery.md#the-model). `driver.rs` plays a story
+//! (`story.rs`) on PostgreSQL, and `reference.rs` says whether the promises of the documents hold.
 
 pub mod books;
 pub mod driver;

@@ -146,7 +146,8 @@ impl Operator {
         Ok(())
     }
 
-    /// The client of a bulk replay requests one batch after another (ADR 48).
+    /// The client of a bulk replay requests one batch after another
+    /// (docs/design/delivery.md#bulk-replay).
     async fn replay_in_batches(&self, events: &[NamedEvent]) -> Result<(), OperatorError> {
         let actor = &tester();
         let recipients = find_recipients(&self.db, actor, SOURCE, &ReplayTargets::All).await?;

@@ -1,8 +1,7 @@
 //! What the documents promise, as a queue for each key. It knows no SQL.
 //!
 //! It is told every request, result and action, and is shown the stored states after each
-//! transaction. Quotations are from `concepts/ordering.md` and `reference/subscriptions.md` in
-//! `docs/`, unless they name a source.
+//! transaction. Quotations are from `docs/concepts/ordering.md`, unless they name a source.
 
 use super::books::Requests;
 use super::story::{
@@ -403,7 +402,8 @@ impl Reference {
     ) -> Checked {
         let has_succeeded = response == Response::Accepted;
         self.events[index].requests.add(has_succeeded);
-        // ADR 66: "A retry skips a delivery that has been tried since the start", also late.
+        // docs/design/delivery.md#bulk-actions: "A retry skips a delivery that has been tried since
+        // the start", also late.
         if matches!(self.action, Some(Action::Retry(_) | Action::RetryAll)) {
             self.events[index].awaits_action = false;
             self.events[index].is_named = false;
@@ -453,7 +453,8 @@ impl Reference {
     }
 
     fn fail(&mut self, index: usize) {
-        // ADR 51: "If it fails, even on its last attempt, the next claim replaces it."
+        // docs/design/delivery.md#debounce: "If it fails, even on its last attempt, the next claim
+        // replaces it."
         let newer = self.queue(index).find(|(other, newer)| {
             *other > index && newer.has_period && newer.state == State::Pending
         });
@@ -473,7 +474,7 @@ impl Reference {
     }
 }
 
-/// The end of an outage. `docs/reference/subscriptions.md` describes it.
+/// The end of an outage. `docs/guides/deliver.md` describes it.
 impl Reference {
     /// Adopts the changes that the end of an outage may make, and requires those that it must.
     pub fn recover(&mut self, recovery: Recovery, stored: &[Stored]) -> Checked {
@@ -593,7 +594,8 @@ impl Reference {
             let event = self.events[index];
             let key = self.key_of(event.customer);
 
-            // Of several requests that are open for one key, only the earliest gets it (ADR 37).
+            // Of several requests that are open for one key, only the earliest gets it
+            // (docs/design/delivery.md#ordering-keys).
             let is_claimed = |event: &Event| matches!(event.state, State::Claimed(_));
             let is_second_request = is_claimed(&event)
                 && self.events[..index]
@@ -658,7 +660,8 @@ impl Reference {
             }
         }
 
-        // A retry that is no longer the head is due as soon as it is the head again (ADR 37).
+        // A retry that is no longer the head is due as soon as it is the head again
+        // (docs/design/delivery.md#ordering-keys).
         for index in 0..self.events.len() {
             let event = &self.events[index];
             let is_queue_claimed = self

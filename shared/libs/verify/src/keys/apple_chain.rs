@@ -1,4 +1,5 @@
-//! The chain of certificates with which Apple signs the App Store's notifications (ADR 60).
+//! The chain of certificates with which Apple signs the App Store's notifications
+//! (docs/design/verification.md#app-store).
 
 use crate::CertificateError;
 use ring::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};

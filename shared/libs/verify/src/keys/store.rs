@@ -9,7 +9,8 @@
 //! proved keys, and each sender may cause only a few fetches of unproved keys.
 //!
 //! Key sets (JWK Sets) need none of this protection, because their URLs come from the
-//! configuration. Each set is replaced as a whole, and fetched at most once a minute (ADR 55).
+//! configuration. Each set is replaced as a whole, and fetched at most once a minute
+//! (docs/design/verification.md#key-sets).
 
 use super::certificate::Certificate;
 use super::jwk::Jwk;

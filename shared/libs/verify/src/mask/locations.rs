@@ -3,7 +3,8 @@
 //! added.
 //!
 //! A *reader* is anybody who can view or stream events. A *weak signature* covers part of the body,
-//! but is valid for other bodies too, so readers must not see it either (ADR 29).
+//! but is valid for other bodies too, so readers must not see it either
+//! (docs/design/verification.md#masked-credentials).
 
 use super::credentials::{
     WEAK_HEADER, credentials, in_events_locations, is_sensitive_field, is_sensitive_header,

@@ -1,5 +1,5 @@
 //! Hides credentials from *readers*, who can view or stream a source's events. A reader who saw a
-//! reusable credential could forge events (ADR 29).
+//! reusable credential could forge events (docs/design/verification.md#masked-credentials).
 
 use super::credentials::location_in_events;
 use super::locations::{Locations, basic_password, is_same_name, replace_values};

@@ -1,5 +1,6 @@
 //! Masks *weak signatures*. A weak signature covers only part of the body, or covers it so loosely
-//! that whoever has the signature can send another body with it (ADR 29).
+//! that whoever has the signature can send another body with it
+//! (docs/design/verification.md#masked-credentials).
 //!
 //! Like any credential, weak signatures are masked for users who read events. But push still sends
 //! them, because the receiver checks them.

@@ -1,6 +1,6 @@
 //! Tells a provider's events from the other texts that it signs with the same secret, such as the
 //! query of Shopify's OAuth redirect. Whoever has such a signature could send that text as a body
-//! (docs/adr/0064-other-signed-texts.md).
+//! (docs/design/verification.md#other-signed-texts).
 
 use crate::verdict::Rejection;
 use hooks_input::settings::parsed;

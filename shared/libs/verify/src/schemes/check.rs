@@ -275,6 +275,6 @@ pub(crate) struct TimeRule {
     /// See [`crate::stale_after`].
     pub(crate) stale_after: Option<Duration>,
     /// Whether `max_age` was chosen to cover retries that keep their first time, so that duplicates
-    /// must be detected for as long (docs/adr/0035-late-retries.md).
+    /// must be detected for as long (docs/design/verification.md#late-retries).
     pub(crate) accepts_late_retries: bool,
 }

@@ -1,5 +1,6 @@
 //! Whether a scheme's signatures can be *renewed*, which means signed again with the current time
-//! so that a receiver accepts a late delivery (ADR 20). Also defines the result of a renewal.
+//! so that a receiver accepts a late delivery (docs/design/verification.md#renewing-signatures).
+//! Also defines the result of a renewal.
 
 use crate::Header;
 use crate::config::scheme_tree::Table;

@@ -1,5 +1,6 @@
 //! Which parts of a request may tell two events with one deduplication key apart. Whoever has
-//! captured a request can change everything that is not signed (ADR 63).
+//! captured a request can change everything that is not signed
+//! (docs/design/verification.md#equal-keys).
 
 use super::check::Check;
 use super::event_type::EventTypeLocation;

@@ -16,7 +16,8 @@ const DEFAULT_MAX_AGE: Duration = Duration::seconds(300);
 /// A `max_age` above this causes a warning, because requests can be replayed for that long.
 const LONG_AGE: Duration = Duration::hours(24);
 /// As [`LONG_AGE`], for a scheme that accepts late retries. Apple and Customer.io retry for a week,
-/// and ingest detects duplicates for as long as it accepts retries (ADR 35).
+/// and ingest detects duplicates for as long as it accepts retries
+/// (docs/design/verification.md#late-retries).
 const LONG_AGE_OF_LATE_RETRIES: Duration = Duration::days(8);
 
 impl LimitSetting {

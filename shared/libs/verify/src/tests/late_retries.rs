@@ -1,5 +1,5 @@
 //! Presets that accept a signature for longer than a handler does still store each event once
-//! (docs/adr/0035-late-retries.md).
+//! (docs/design/verification.md#late-retries).
 
 use super::presets::preset_settings;
 use super::signing::{body, secret_for, settings_for, signable, to_request};

@@ -1,4 +1,5 @@
-//! What tells two events with one deduplication key apart, for each preset (ADR 63).
+//! What tells two events with one deduplication key apart, for each preset
+//! (docs/design/verification.md#equal-keys).
 
 use super::presets::preset_settings;
 use super::signing::{NOW, settings_for, signable, signed_request};

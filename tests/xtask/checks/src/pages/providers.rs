@@ -187,7 +187,8 @@ fn credential_item(credential: &SourceCredential) -> String {
     }
 
     format!(
-        "{removed} If it checks that credential, [forward it](old:guides/deliver.md#if-your-handler-checks-the-providers-token) \
+        "{removed} If it checks that credential, \
+         [forward it](../guides/deliver.md#if-your-handler-checks-the-providers-token) \
          with `{}`. **{}.**",
         credential.options(),
         credential.risk()
@@ -210,7 +211,7 @@ fn ordering_item(ordering: &OrderingSetup) -> String {
 fn retries_item(preset: &Preset, setup: &Setup) -> Option<String> {
     let resending = (preset.verifier["duplicates"] == "redelivery").then_some(
         "If you resend a request that hooks has already stored, hooks \
-         [delivers the event again](old:concepts/duplicates.md#when-you-resend-a-webhook).",
+         [delivers the event again](../concepts/guarantees.md#when-you-resend-a-webhook).",
     );
     let sentences: Vec<&str> = [setup.retries.as_deref(), resending]
         .into_iter()

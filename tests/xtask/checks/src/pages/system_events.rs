@@ -1,4 +1,4 @@
-//! Generates a part of `problems.md`. The database builds each example with the function that stores
+//! Generates part of `problems.md`. The database builds each example with the function that stores
 //! real events.
 
 use crate::Findings;
@@ -27,7 +27,7 @@ struct SystemEvent {
 const EVENTS: &[SystemEvent] = &[
     SystemEvent {
         kind: "problem.opened",
-        when: "A [problem](troubleshooting.md) has lasted, has become an error, or has \
+        when: "A [problem](#kinds-of-problems) has lasted, has become an error, or has \
             [got worse](#repeated-alerts).",
         subject: SUBSCRIPTION,
         count: 1,
@@ -118,7 +118,7 @@ const EVENTS: &[SystemEvent] = &[
         when: "An ingest process stores events again after it had to respond with 503. Each \
             process reports its own outage, so one that ended meanwhile reports nothing. `stored` \
             counts the webhooks that it \
-            [held](../guides/failover.md#what-ingest-does-during-an-outage) and that are in the \
+            [held](../operate/outages.md#what-ingest-does-during-an-outage) and that are in the \
             log now. Those that it `dropped` or has `not_held` are lost unless the provider \
             retries. `lost` lists the 20 sources with most of them. `quarantined` counts those that \
             it still holds because they fail alone; a later event, with `partial`, reports what \

@@ -98,7 +98,7 @@ const SECRETS: &[Variable] = &[
             commas, newest first. Create one with `echo k1:$(openssl rand -base64 32)`. Instead of \
             a pair, you can use 32 or more random characters without spaces, commas and colons. \
             The push-worker does not start without a key. See [Rotate \
-            secrets](../guides/rotate-secrets.md).",
+            secrets](../operate/team.md#rotate-secrets).",
         ..PLAIN
     },
     Variable {
@@ -106,7 +106,8 @@ const SECRETS: &[Variable] = &[
         read_by: "ingest, push-worker, inspector",
         default: "`false`",
         meaning: "With `true`, a service becomes ready although its keys decrypt none of the stored \
-            secrets. Use it only [if the key is lost](../guides/rotate-secrets.md#if-the-key-is-wrong-or-lost).",
+            secrets. Use it only \
+            [if the key is lost](../operate/team.md#if-the-key-is-wrong-or-lost).",
         ..PLAIN
     },
     Variable {
@@ -200,8 +201,8 @@ const SERVICES: &[Variable] = &[
             "HOOKS_RETENTION",
         ],
         read_by: "the all-in-one image",
-        meaning: "Three [settings of its built-in `hooks.yaml`](container.md#variables). Elsewhere, \
-            they have no effect unless your file refers to them.",
+        meaning: "Three [settings of its built-in `hooks.yaml`](../operate/production.md#variables). \
+            Elsewhere, they have no effect unless your file refers to them.",
         ..PLAIN
     },
 ];

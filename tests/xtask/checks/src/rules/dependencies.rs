@@ -1,4 +1,5 @@
-//! Checks the dependencies between packages. Services share only the schema and `shared/` (ADR 9).
+//! Checks the dependencies between packages. Services share only the schema and `shared/`
+//! (docs/design/codebase.md#shared-crates).
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,7 +10,8 @@ use crate::repository::{crates_in, metadata, relative, root, sources};
 
 /// The folders of the three services that share only the schema and `shared/`.
 const SERVICES: [&str; 3] = ["ingest", "subscribe", "push-worker"];
-/// The modules of the core that fewer than two of them use. ADR 9 has the reasons.
+/// The modules of the core that fewer than two of them use. docs/design/codebase.md#shared-crates
+/// has the reasons.
 const CORE_EXCEPTIONS: [&str; 7] = [
     "api::page",
     "db::duplicates",

@@ -17,7 +17,7 @@ use utoipa::{PartialSchema, ToSchema};
 ///
 /// Under `push.subscriptions.<name>`. A reload does not apply them: run
 /// `hooksctl subscriptions apply`. See
-/// [Keep staging and production as code](../guides/environments.md).
+/// [Keep staging and production as code](../guides/recipes.md#keep-staging-and-production-as-code).
 #[derive(JsonSchema)]
 #[schemars(rename = "subscription", deny_unknown_fields)]
 #[schemars(extend("required" = ["source", "url"], "x-read-by" = ["hooksctl"]))]
@@ -29,7 +29,8 @@ struct Subscription {
     /// The receiver's URL. A private address needs `push.allow_destinations`.
     url: HttpUrl,
 
-    /// Sends only events that match this [filter](filters.md), such as `type=push amount>=1000`.
+    /// Sends only events that match this [filter](../guides/filter.md), such as
+    /// `type=push amount>=1000`.
     #[schemars(extend("type" = ["string", "object", "null"], "x-otherwise" = "all events"))]
     r#where: Value,
 

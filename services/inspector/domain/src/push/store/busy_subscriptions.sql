@@ -1,5 +1,6 @@
--- What subscriptions have to send before the next batch of a replay (ADR 48): untried deliveries,
--- and the events of $source up to $newest. Reads a limited number of rows, and takes no lock.
+-- What subscriptions have to send before the next batch of a replay
+-- (docs/design/delivery.md#bulk-replay): untried deliveries, and the events of $source up to
+-- $newest. Reads a limited number of rows, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     (
         -- Untried deliveries that wait neither behind the head of their key nor for `debounce`.

@@ -1,5 +1,6 @@
--- Counts the results of the events that were replayed to one subscription (ADR 48). A replay starts
--- a new retry cycle, so earlier attempts don't count. Looks up each event, and takes no lock.
+-- Counts the results of the events that were replayed to one subscription
+-- (docs/design/delivery.md#bulk-replay). A replay starts a new retry cycle, so earlier attempts
+-- don't count. Looks up each event, and takes no lock.
 select subscription.id, subscription.name, subscription.state, subscription.is_failing,
     subscription.is_backing_off, counts.delivered, counts.delivered_on_retry, counts.retrying,
     counts.failed, counts.cancelled, counts.replaced, counts.queued,

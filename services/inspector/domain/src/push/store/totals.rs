@@ -1,4 +1,5 @@
-//! Reads the totals of attempts, which workers add up per period for plots (ADR 41).
+//! Reads the totals of attempts, which workers add up per period for plots
+//! (docs/design/search-and-reports.md#attempt-totals).
 
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_postgres::{Connection, FromRow, StoreError, query};

@@ -14,7 +14,7 @@ use hooks_push_api::SigningScheme;
 use maud::{Markup, html};
 
 /// The guide that has code for checking the relay's signature.
-const GUIDE: &str = "/help/guides/write-a-receiver";
+const GUIDE: &str = "/help/guides/deliver#write-a-receiver";
 
 pub struct VerificationAdvice<'a> {
     subscription: &'a Subscription,

@@ -37,7 +37,8 @@ use time::{Duration, OffsetDateTime};
 /// characters.
 const MAX_KEY_ID_BYTES: usize = 100;
 /// The maximum size of a token. A token is parsed before it is verified, and a JSON tree can take
-/// many times the size of its text (ADR 30). Google's tokens have about 1 KiB.
+/// many times the size of its text (docs/design/ingest.md#bounded-memory). Google's tokens have
+/// about 1 KiB.
 const MAX_TOKEN_BYTES: usize = 64 * 1024;
 
 /// The lifetime of a token that is signed again, if the old token had `exp` but no start time.

@@ -178,8 +178,8 @@ pub(crate) struct SchemeSettings {
     /// The signed time and its limits.
     #[schemars(extend("x-otherwise" = "no time check"))]
     pub(crate) timestamp: Option<TimestampSettings>,
-    /// Where the provider's id of the event is, by which [duplicates](../concepts/duplicates.md)
-    /// are recognised.
+    /// Where the provider's id of the event is, by which
+    /// [duplicates](../concepts/guarantees.md#providers-retries) are recognised.
     #[schemars(with = "Locations")]
     pub(crate) id: Vec<Selector>,
     /// Several values that together form the id.
@@ -192,7 +192,7 @@ pub(crate) struct SchemeSettings {
     #[schemars(extend("x-level" = "unstable"))]
     pub(crate) id_with_event_type: bool,
     /// Where the event's API version is. Requests that
-    /// [differ in it](deduplication.md#one-event-in-two-versions) are not duplicates.
+    /// [differ in it](verifiers.md#one-id-for-several-events) are not duplicates.
     #[schemars(with = "Locations")]
     pub(crate) version: Vec<Selector>,
     /// Where the [event's type](verifiers.md#event-types) is.
@@ -200,8 +200,8 @@ pub(crate) struct SchemeSettings {
     pub(crate) event_type: Vec<EventTypeLocation>,
     /// When a request with a known id is a duplicate: if its body matches, too, or always.
     /// `redelivery` is like `same_body`, but delivers a late duplicate again. `signed_body`
-    /// [ignores the id](deduplication.md#signed-bodies). The default differs for
-    /// [one-time tokens](deduplication.md#one-time-tokens).
+    /// [ignores the id](verifiers.md#signed-bodies). The default differs for
+    /// [one-time tokens](verifiers.md#one-time-tokens).
     #[schemars(extend("default" = DuplicatePolicy::default()))]
     pub(crate) duplicates: Option<DuplicatePolicy>,
     /// Treats equal bodies as duplicates if there is no id. Every body must contain a unique value.

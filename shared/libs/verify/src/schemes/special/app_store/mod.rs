@@ -1,5 +1,5 @@
 //! Apple's App Store Server Notifications V2: a body with one signed token, which contains its own
-//! certificates (ADR 60).
+//! certificates (docs/design/verification.md#app-store).
 
 use crate::jwt::JwtParts;
 use crate::keys::apple_chain::{APPLE_ROOT, CertificateChain, ChainError, TrustedRoot};
