@@ -7,10 +7,7 @@ import { HANDLERS } from "./handlers.mjs";
 import { mailgunMail, mailgunMultipartMail, paddle, SECRET, TWILIO_URL } from "./providers.mjs";
 import { addSource, printed, SECRET_FILE, signing, terminal } from "./sources.mjs";
 
-const GUIDE = readFileSync(
-  new URL("../../../docs/guides/deliver.md", import.meta.url),
-  "utf8",
-);
+const GUIDE = readFileSync(new URL("../../../docs/guides/deliver.md", import.meta.url), "utf8");
 const DOCKER_HOST = "host.docker.internal";
 
 const RAILS = HANDLERS["Rails with GitHub"];

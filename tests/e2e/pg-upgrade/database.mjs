@@ -22,10 +22,7 @@ const variables = {
   LANG: "C.UTF-8",
 };
 
-const guide = readFileSync(
-  new URL("../../../docs/operate/upgrade.md", import.meta.url),
-  "utf8",
-);
+const guide = readFileSync(new URL("../../../docs/operate/upgrade.md", import.meta.url), "utf8");
 const section = guide.split(/^## /m).find((text) => text.startsWith("Upgrade PostgreSQL\n"));
 const blocks = [...section.matchAll(/^ *```sh\n(.*?)^ *```$/gms)].map((block) => block[1].trim());
 

@@ -114,7 +114,12 @@ fn read_users_of_metrics() -> String {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
 
     let mut text = String::new();
-    for folder in ["deploy/grafana", "deploy/prometheus", "docs/guides", "docs/operate"] {
+    for folder in [
+        "deploy/grafana",
+        "deploy/prometheus",
+        "docs/guides",
+        "docs/operate",
+    ] {
         for entry in std::fs::read_dir(repository.join(folder)).expect(folder) {
             let path = entry.expect(folder).path();
             if path.is_file() {

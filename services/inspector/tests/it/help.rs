@@ -10,7 +10,9 @@ async fn guide_shows_its_screenshots() {
     let path = "/help/screenshots/set-up-alerts.png";
     let file = include_bytes!("../../../../docs/screenshots/set-up-alerts.png");
 
-    let page = app.get(As::Browser(&admin), "/help/operate/monitoring").await;
+    let page = app
+        .get(As::Browser(&admin), "/help/operate/monitoring")
+        .await;
     assert!(page.text().contains(&format!("<img src=\"{path}\"")));
 
     let image = app.get(As::Browser(&admin), path).await;

@@ -163,10 +163,7 @@ fn hidden_pages(documents: &Documents) -> Findings {
     }
 
     let docs = root().join("docs");
-    let pages = documents
-        .0
-        .keys()
-        .filter(|page| page.starts_with(&docs));
+    let pages = documents.0.keys().filter(|page| page.starts_with(&docs));
     pages
         .filter(|page| !reached.contains(*page))
         .map(|page| format!("{}: link to it from docs/README.md", relative(page)))

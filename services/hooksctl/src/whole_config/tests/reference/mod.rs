@@ -82,10 +82,7 @@ fn validator() -> impl Fn(&Value) -> Result<(), String> {
 fn configuration_reference_is_current() {
     let page = markdown::page(&Derived::new());
 
-    assert_current(
-        repository().join("docs/reference/configuration.md"),
-        &page,
-    );
+    assert_current(repository().join("docs/reference/configuration.md"), &page);
 }
 
 #[test]
@@ -150,10 +147,7 @@ fn schema_and_reader_accept_all_examples() {
     let validate = validator();
     let examples = Examples::read();
     let mut all = examples::in_repository();
-    for expected in [
-        "deploy/hooks.yaml",
-        "docs/reference/configuration.md:",
-    ] {
+    for expected in ["deploy/hooks.yaml", "docs/reference/configuration.md:"] {
         assert!(
             all.iter().any(|(origin, _)| origin.starts_with(expected)),
             "{expected} was not found"
