@@ -44,7 +44,7 @@ const CORE_LAYERS: &str = "service sources db metrics config event secrets api t
 
 /// The same for the modules in the inspector's `console`.
 const CONSOLE_LAYERS: &str =
-    "jump help overview event replay list sources subscriptions deliveries audit accounts parts";
+    "jump overview event replay list sources subscriptions deliveries audit accounts help parts";
 
 /// Imports against that order, as program, module and imported top module. Every request has a
 /// caller, which `accounts` identifies, and errors of pages are rendered as pages. The state holds
