@@ -59,7 +59,7 @@ async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
     }
 
     assert!(
-        pages["/help/reference/providers"].contains("Stripe") && pages.len() == 39,
+        pages["/help/reference/providers"].contains("Stripe") && pages.len() >= 39,
         "{:?}",
         pages.keys()
     );

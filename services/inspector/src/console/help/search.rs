@@ -17,6 +17,9 @@ const MIN_STEM_BYTES: usize = 4;
 
 /// The points for a word in a section's heading. They outweigh any number of matches in its text.
 const HEADING_POINTS: usize = 6;
+/// The extra points if the heading has every word. A page covers several tasks, so its title says
+/// less about a section than the section's own heading.
+const WHOLE_HEADING_POINTS: usize = 6;
 /// The points for a word in the document's title.
 const TITLE_POINTS: usize = 3;
 /// Each occurrence of a word in the text gives one point, up to this many.
@@ -153,6 +156,9 @@ fn score(document: &Document, section: &Section, stems: &[&str]) -> Option<usize
         score += points;
     }
 
+    if stems.iter().all(|stem| heading.contains(stem)) {
+        score += WHOLE_HEADING_POINTS;
+    }
     if document.path.contains("/guides/") || document.path.contains("/operate/") {
         score += GUIDE_POINTS;
     }

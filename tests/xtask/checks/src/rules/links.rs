@@ -25,6 +25,7 @@ pub fn check() -> Findings {
         documents.broken_links(),
         hidden_pages(&documents),
         missing_documents(&documents),
+        broken_links_of_console(&documents),
         missing_tests("tests", &table_of_guarantees()),
         missing_tests("services", &section("services/README.md", "The core")),
         guarantees_without_tests(),
@@ -196,6 +197,24 @@ fn missing_documents(documents: &Documents) -> Findings {
         }
     }
 
+    findings
+}
+
+/// The console serves `docs/guides/deliver.md` as `/help/guides/deliver`, and its pages link there.
+fn broken_links_of_console(documents: &Documents) -> Findings {
+    let index = root().join("docs/README.md");
+    let mut findings = Findings::new();
+
+    for (file, text) in text_files(&root().join("services/inspector/src")) {
+        // A route's pattern is no link.
+        for link in attribute_values(&text, "\"/help/").filter(|link| !link.contains('{')) {
+            let (page, heading) = link.split_once('#').unwrap_or((&link, ""));
+            let target = format!("{page}.md#{heading}");
+            if documents.resolve(&index, &target).is_none() {
+                findings.push(format!("{}: broken link /help/{link}", relative(&file)));
+            }
+        }
+    }
     findings
 }
 
