@@ -39,6 +39,11 @@ async fn search_ranks_sections_and_says_when_it_is_incomplete() {
         (
             "system+events",
             Some("/help/reference/problems#types-of-system-events"),
+            "Problems and alerts › Types of system events",
+        ),
+        (
+            "set+how+long+events",
+            Some("/help/operate/retention#set-how-long-events-are-kept"),
             "The best 25 of",
         ),
         (
