@@ -13,33 +13,23 @@ test.describe("without scripts", () => {
   test("the guide has a sidebar, diagrams and a table of contents", async ({ page }) => {
     const sidebar = page.getByRole("navigation", { name: "Documentation" });
     await page.goto("/help");
-    const groups = {
-      "Start here": ["How hooks works"],
-      Concepts: [
-        "What is guaranteed",
-        "Duplicates",
-        "Ordering",
-        "Stale signatures",
-        "Security model",
-      ],
-    };
-    for (const [group, names] of Object.entries(groups)) {
-      await clickOnScreen(sidebar.getByText(group));
-      for (const name of names) {
-        await clickOnScreen(sidebar.getByRole("link", { name }));
-        await expect(page.getByRole("heading", { name, level: 1 })).toBeVisible();
-        await page.waitForLoadState();
+    await clickOnScreen(sidebar.getByText("How it works"));
+    for (const name of ["How hooks works", "Guarantees and limits", "Ordering", "Security model"]) {
+      await clickOnScreen(sidebar.getByRole("link", { name }));
+      await expect(page.getByRole("heading", { name, level: 1 })).toBeVisible();
+      await page.waitForLoadState();
 
-        const diagram = page.locator("article img");
+      const diagrams = await page.locator("article img").all();
+      expect(diagrams.length, name).toBeGreaterThan(0);
+      for (const diagram of diagrams) {
         await expect(diagram).toHaveAttribute("alt", /./);
         expect(await diagram.evaluate((image) => image.naturalWidth), name).toBeGreaterThan(0);
       }
     }
 
-    await clickOnScreen(
-      page.getByRole("navigation", { name: "On this page" }).getByText("Database roles"),
-    );
-    await expectOnScreen(page.getByRole("heading", { name: "Database roles" }));
+    const name = "On your own computer";
+    await clickOnScreen(page.getByRole("navigation", { name: "On this page" }).getByText(name));
+    await expectOnScreen(page.getByRole("heading", { name }));
     await expectOnScreen(sidebar.locator("[aria-current=page]"));
   });
 
@@ -56,6 +46,16 @@ test.describe("without scripts", () => {
     await expectOnScreen(page.getByRole("heading", { name: "hooksctl subscriptions pause" }));
     await expect(page.locator("article details[open]")).toHaveCount(1);
   });
+});
+
+test("a link to a provider opens its section", async ({ page }) => {
+  await page.goto("/help/reference/providers");
+  await checkView(page, "guide-providers");
+
+  await page.getByRole("link", { name: "Stripe", exact: true }).click();
+  await expectOnScreen(page.getByText("hooksctl sources add stripe --verifier stripe"));
+  await expect(page.locator("article details[open]")).toHaveCount(1);
+  await checkView(page, "guide-provider");
 });
 
 test("the key / searches the guide", async ({ page }) => {

@@ -247,10 +247,12 @@ async fn snippet_of_every_provider_compiles_to_its_preset() {
         let mut sections = page.split("\n### ");
         let section = sections.find(|text| text.starts_with(&format!("{title}\n")));
         let section = section.expect(name);
-        let source = snippet(section, "# hooks.yaml, under sources:")
-            .unwrap_or(usual)
-            .replace("NAME", &name.replace('_', "-"))
-            .replace("PRESET", name);
+        let source_name = name.replace('_', "-");
+        let usual = usual
+            .replace("github-secret", &format!("{source_name}-secret"))
+            .replace("github:", &format!("{source_name}:"))
+            .replace("verifier: github", &format!("verifier: {name}"));
+        let source = snippet(section, "# hooks.yaml, under sources:").unwrap_or(&usual);
         let top = snippet(section, "# hooks.yaml").unwrap_or_default();
         let config = ConfigFile::write(&format!("{top}sources:\n{source}"));
         std::fs::create_dir(config.path().with_file_name(".hooks")).expect("create a folder");
@@ -262,7 +264,7 @@ async fn snippet_of_every_provider_compiles_to_its_preset() {
             _ => "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         };
         config.add_file(
-            &format!(".hooks/{}-secret", name.replace('_', "-")),
+            &format!(".hooks/{source_name}-secret"),
             format!("{secret}\n"),
         );
 

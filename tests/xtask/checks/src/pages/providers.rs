@@ -327,13 +327,13 @@ fn page() -> String {
         paragraph(
             "The URL to enter is `https://<your host>/ingest/<the source's name>`. Each section \
              begins with the command that adds the source. If you keep your sources in \
-             `hooks.yaml` instead, save the secret in a file and write the following, unless the \
-             section shows something else:",
+             `hooks.yaml` instead, save the secret in a file and follow this example with your \
+             preset, unless its section shows something else:",
         ),
         example(
             "yaml",
-            "# hooks.yaml, under sources:\n  NAME:\n    verifier: PRESET\n    \
-             secret_file: .hooks/NAME-secret",
+            "# hooks.yaml, under sources:\n  github:\n    verifier: github\n    \
+             secret_file: .hooks/github-secret",
         ),
     ];
     for preset in by_title() {
