@@ -64,6 +64,9 @@ async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
         pages.keys()
     );
 
+    let is_folded = |path: &str| pages[path].contains("<summary><h3");
+    assert!(is_folded("/help/reference/providers") && !is_folded("/help/guides/deliver"));
+
     let response = app.get(As::Browser(&member), "/help/guides/nothing").await;
     assert_eq!(response.status, 404);
 }

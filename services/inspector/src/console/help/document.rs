@@ -8,7 +8,8 @@ use url::Url;
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/documents.rs"));
 /// The path of the first page of the documentation.
 pub const INDEX: &str = "/help";
-/// A document with more lines than this (about ten screens) has its sections collapsed.
+/// A reference page with more lines than this (about ten screens) has its sections collapsed.
+/// Guides stay open, because people read them through, and could miss a collapsed warning.
 const MAX_UNFOLDED_LINES: usize = 400;
 
 /// All Markdown documents, parsed on first use.
@@ -25,7 +26,7 @@ pub struct Document {
     pub title: String,
     /// The sections in order. The first one is the introduction below the title.
     pub sections: Vec<Section>,
-    /// The heading level whose sections start collapsed. None for a short document.
+    /// The heading level whose sections start collapsed. None if all of them are open.
     pub folded_level: Option<HeadingLevel>,
 }
 
@@ -62,7 +63,8 @@ impl Document {
             .map(|first| first.heading.clone())
             .unwrap_or_default();
 
-        let folded_level = if markdown.lines().count() > MAX_UNFOLDED_LINES {
+        let is_long = markdown.lines().count() > MAX_UNFOLDED_LINES;
+        let folded_level = if is_long && name.starts_with("reference/") {
             // Collapse the deepest heading level in the document, but no level deeper than H3.
             sections
                 .iter()
