@@ -330,7 +330,11 @@ async fn page_of_a_provider_says_that_handlers_never_get_its_handshake() {
     let relay = push_relay(SHOP).await;
     let page = relay.get(ADMIN, "/help/reference/providers").await.text();
     let page = page.replace('\n', " ");
-    for (provider, has_handshake) in [("twitch", true), ("amazon-sns", true), ("stripe", false)] {
+    for (provider, has_handshake) in [
+        ("twitch-eventsub", true),
+        ("amazon-sns", true),
+        ("stripe", false),
+    ] {
         let mut sections = page.split("<details>");
         let section = sections.find(|text| text.contains(&format!("id=\"{provider}\"")));
         assert_eq!(

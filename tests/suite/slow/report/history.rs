@@ -6,6 +6,7 @@ use crate::support::report::{SHOP, ctl, run, send, shop, until_outcomes};
 use crate::support::run_maintenance::{maintain, run_job};
 use hooks_testkit::relay::Relay;
 use serde_json::json;
+use time::OffsetDateTime;
 
 const LARGE: [&str; 2] = ["--where", "amount>=1000"];
 
@@ -71,10 +72,15 @@ async fn released_backlog_is_unknown_while_another_subscription_keeps_its_events
 
 #[tokio::test]
 async fn report_says_when_retention_has_cut_into_its_period() {
-    for (retention, age, inside, outside) in [
-        ("30d", "40 days", "41d", "38d"),
-        ("1h", "2 hours", "3h", "100m"),
-    ] {
+    // Maintenance drops a whole day (UTC) once it has expired, and then knows only that events from
+    // before midnight are gone. So the short retention must end on the day of its event.
+    let within_a_day = if OffsetDateTime::now_utc().hour() < 3 {
+        ("5h", "6 hours", "7h", "340m")
+    } else {
+        ("1h", "2 hours", "3h", "100m")
+    };
+
+    for (retention, age, inside, outside) in [("30d", "40 days", "41d", "38d"), within_a_day] {
         let relay = push_relay(&format!("{SHOP}\n    retention: {retention}")).await;
         relay.add_subscription("shop", "app", &[]).await;
         send_amounts(&relay, &[1]).await;
