@@ -21,7 +21,13 @@ use tokio::task::JoinSet;
 
 /// How many scenarios run concurrently. They mostly wait, for leases, outages, health checks and
 /// containers.
-const MAX_CONCURRENT: usize = 3;
+const MAX_CONCURRENT: u32 = 3;
+/// These scenarios run alone. Their debug programs must keep up with steady traffic, which takes
+/// most of two cores.
+const NEED_THE_MACHINE: [&str; 2] = [
+    "upgrade_and_rollback_under_load_lose_nothing",
+    "upgrade_from_1_2_delivers_the_backlog",
+];
 
 /// More threads than scenarios, because dropping a stack blocks a thread until its containers are
 /// removed.
@@ -30,12 +36,13 @@ async fn main() -> ExitCode {
     report::name_panics();
     let name_parts: Vec<String> = std::env::args().skip(1).collect();
 
-    let permits = Arc::new(Semaphore::new(MAX_CONCURRENT));
+    let permits = Arc::new(Semaphore::new(MAX_CONCURRENT as usize));
     let mut running = JoinSet::new();
     for (name, scenario) in scenarios::select(&name_parts) {
+        let is_alone = NEED_THE_MACHINE.contains(&name);
         let permit = permits
             .clone()
-            .acquire_owned()
+            .acquire_many_owned(if is_alone { MAX_CONCURRENT } else { 1 })
             .await
             .expect("the semaphore is never closed");
         running.spawn(async move {
