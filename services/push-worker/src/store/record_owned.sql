@@ -6,9 +6,10 @@
 -- worker has taken over, or because the result was recorded before. record_late.sql handles those.
 with
 -- The results to record. `age_ms` is the time since the attempt ended. `wait_ms` and
--- `retry_after_ms` also count from the end of the attempt.
+-- `retry_after_ms` also count from the end of the attempt. The clock is read once for each result,
+-- because a report takes the time of a success from either the delivery or its attempt.
 result as materialized (
-    select *
+    select *, clock_timestamp() - age_ms * interval '1 millisecond' as ended_at
     from unnest(
         $delivery_ids::text[], $tokens::uuid[], $ages_ms::float8[], $durations_ms::int[],
         $outcomes::text[], $statuses::int[], $errors::text[], $urls::text[], $responses::bytea[],
@@ -45,13 +46,10 @@ owned as (
                 result.error)
         end,
         state = result.state,
-        completed_at = case
-            when result.state <> 'pending'
-            then clock_timestamp() - result.age_ms * interval '1 millisecond'
-        end,
+        completed_at = case when result.state <> 'pending' then result.ended_at end,
         next_attempt_at = case
             when result.state = 'pending'
-            then clock_timestamp() - result.age_ms * interval '1 millisecond' + greatest(
+            then result.ended_at + greatest(
                 result.wait_ms * interval '1 millisecond',
                 -- With `debounce`, a delivery that has replaced failing ones may wait longer.
                 case when delivery.key_failures > 0 and delivery.period_ends_at is not null
@@ -77,8 +75,9 @@ owned as (
     returning delivery.id, delivery.subscription_id, result.token,
         delivery.state = 'failed' as has_failed,
         case when result.sent then delivery.attempts else 0 end as number,
-        result.age_ms, result.duration_ms, result.outcome, result.status, result.error, result.url,
-        result.response, result.sent, result.signature, result.error_kind, result.error_key
+        result.age_ms, result.ended_at, result.duration_ms, result.outcome, result.status,
+        result.error, result.url, result.response, result.sent, result.signature, result.error_kind,
+        result.error_key
 ),
 
 -- Stores an attempt for each request that was sent.
@@ -87,7 +86,7 @@ new_attempts as (
         delivery_id, number, claim_token, started_at,
         duration_ms, outcome, status, error, url, worker, late, response, signature, error_kind,
         error_key)
-    select id, number, token, clock_timestamp() - (age_ms + duration_ms) * interval '1 millisecond',
+    select id, number, token, ended_at - duration_ms * interval '1 millisecond',
         duration_ms, outcome, status, error, url, $worker, false, response, signature, error_kind,
         error_key
     from owned

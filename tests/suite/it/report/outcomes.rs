@@ -110,7 +110,7 @@ async fn failed_replay_neither_undoes_an_arrival_nor_gets_into_a_suggestion() {
         "delivered given_up given_up filtered_out",
     )
     .await;
-    assert!((delay().await.expect("a delay") - before).abs() < 0.01 + before / 50.0);
+    assert_eq!(delay().await, Some(before));
 
     // A retry of everything that is given up would also send `shop/1`.
     for (options, listed) in [("", 2), (" --type invoice.sent", 1)] {
