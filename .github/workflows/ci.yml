@@ -36,7 +36,7 @@ jobs:
           - steps: browser api
           - steps: containers
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # `scripts` reads in the history which files are new.
           fetch-depth: 0
@@ -44,7 +44,7 @@ jobs:
         with:
           steps: ${{ matrix.steps }}
       - if: failure() && contains(matrix.steps, 'browser')
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: browser-traces
           path: tests/e2e/browser/results
@@ -58,7 +58,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The upgrade builds the previous release.
           fetch-depth: 0
@@ -78,7 +78,7 @@ jobs:
           - steps: full_size download destinations sources failover soak deploy applications install_from_git
           - steps: docs platforms tests_as_root aged model bench power_cut packet_loss pg_upgrade queue pods provider_sdks
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # `deploy` and `pods` install the previous release's chart.
           fetch-depth: 0
@@ -90,7 +90,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
       - run: .ci/run advisories
 
@@ -101,7 +101,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
       - uses: Swatinem/rust-cache@v2
       - run: brew install postgresql@17
@@ -112,6 +112,6 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
       - run: .ci/run fuzz

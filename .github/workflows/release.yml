@@ -16,7 +16,7 @@ jobs:
       version: ${{ steps.names.outputs.version }}
       image: ${{ steps.names.outputs.image }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - if: github.event_name == 'push'
         run: .ci/release check "$GITHUB_REF_NAME"
       - id: names
@@ -40,10 +40,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
       - run: .ci/release notices
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: notices
           path: target/notices
@@ -58,8 +58,8 @@ jobs:
       matrix:
         system: [ubuntu-24.04, ubuntu-24.04-arm, macos-15-intel, macos-15]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: notices
           path: target/notices
@@ -87,7 +87,7 @@ jobs:
           .ci/release try
           .ci/release npm
           .ci/release try-npm
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: archive-${{ matrix.system }}
           path: target/publish/*.tar.gz
@@ -106,8 +106,8 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: notices
           path: target/notices
@@ -122,7 +122,7 @@ jobs:
           .ci/release zip target/dist/hooksctl.exe
           .ci/release try-zip
       - id: upload
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: archive-windows
           path: target/publish/*.zip
@@ -144,32 +144,32 @@ jobs:
       IMAGE_NAMES: ingest subscribe push-worker inspector hooksctl all-in-one
       REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: notices
           path: target/notices
       # Only these artifacts are published. A pattern would also match one that the tests have uploaded.
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: archive-ubuntu-24.04
           path: target/publish
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: archive-ubuntu-24.04-arm
           path: target/publish
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: archive-macos-15-intel
           path: target/publish
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: archive-macos-15
           path: target/publish
       - if: needs.windows.outputs.uploaded == 'true'
-        uses: actions/download-artifact@v4
+        uses: actions/download-artifact@v8
         with:
           name: archive-windows
           path: target/publish
@@ -178,14 +178,14 @@ jobs:
           .ci/release assemble "$REPOSITORY/releases/download/v$VERSION"
           .ci/release notes "$REPOSITORY" "$IMAGE" | tee "$GITHUB_STEP_SUMMARY" > target/notes.md
           .ci/release npm "$REPOSITORY"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: npm
           path: target/npm
 
       # Private repositories can store attestations only with GitHub Enterprise Cloud.
       - if: github.event_name == 'push' && !github.event.repository.private
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest@v4
         with:
           subject-path: target/publish/*
 
@@ -196,8 +196,8 @@ jobs:
             mkdir -p "$folder"
             tar -xzf "target/publish/hooks-$VERSION-${pair%:*}-unknown-linux-gnu.tar.gz" -C "$folder" --strip-components 1
           done
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
       - if: github.event_name == 'push'
         run: docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
         env:
@@ -256,15 +256,15 @@ jobs:
     env:
       VERSION: ${{ needs.prepare.outputs.version }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: npm
           path: target/npm
       # Its npm can publish without a token.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: deploy/npm/publish.sh "$VERSION" target/npm

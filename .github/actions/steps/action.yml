@@ -8,7 +8,7 @@ runs:
   using: composite
   steps:
     - uses: ./.github/actions/rust
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@v7
       with:
         node-version: 26
     # Several steps copy the programs into images of Debian 12, whose glibc is older than Ubuntu's.
