@@ -64,6 +64,9 @@ jobs:
           name: notices
           path: target/notices
       - uses: ./.github/actions/rust
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       # Programs need the glibc that they were built with. AlmaLinux 9 has 2.34, so they also run on RHEL 9, Amazon
       # Linux 2023, Ubuntu 22.04 and Debian 12.
       - name: Build for Linux
@@ -173,10 +176,14 @@ jobs:
         with:
           name: archive-windows
           path: target/publish
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: |
           .ci/release chart "$IMAGE"
           .ci/release assemble "$REPOSITORY/releases/download/v$VERSION"
-          .ci/release notes "$REPOSITORY" "$IMAGE" | tee "$GITHUB_STEP_SUMMARY" > target/notes.md
+          .ci/release notes "$REPOSITORY" "$IMAGE" > target/notes.md
+          cat target/notes.md >> "$GITHUB_STEP_SUMMARY"
           .ci/release npm "$REPOSITORY"
       - uses: actions/upload-artifact@v7
         with:
