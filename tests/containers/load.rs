@@ -1,6 +1,6 @@
 //! A provider that sends signed events and retries them until they are accepted.
 
-use hooks_testkit::{http, sign, until};
+use hooks_testkit::{TIMEOUT, http, sign, until};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
@@ -59,8 +59,22 @@ pub async fn send_once(ingest: SocketAddr, id: &str) -> u16 {
     send_with(ingest, id, &[]).await
 }
 
-/// Like [`send_once`], with additional headers. The body's `sender` is the id without its number.
+/// Like [`send_once`], with additional headers.
 pub async fn send_with(ingest: SocketAddr, id: &str, more: &[(&str, &str)]) -> u16 {
+    send_to(ingest, "demo", id, more).await
+}
+
+/// Sends one event to a source that may be new, until it is accepted.
+pub async fn send_one(ingest: SocketAddr, source: &str, id: &str) {
+    until(TIMEOUT, "an accepted event", async || {
+        let status = send_to(ingest, source, id, &[]).await;
+        (status == 200).then_some(()).ok_or(status.to_string())
+    })
+    .await;
+}
+
+/// The body's `sender` is the id without its last part.
+async fn send_to(ingest: SocketAddr, source: &str, id: &str, more: &[(&str, &str)]) -> u16 {
     let sender = id.rsplit_once('-').map_or(id, |(sender, _)| sender);
     let body = format!(r#"{{"type":"load","id":"{id}","sender":"{sender}"}}"#);
 
@@ -68,7 +82,8 @@ pub async fn send_with(ingest: SocketAddr, id: &str, more: &[(&str, &str)]) -> u
     let mut headers = sign::borrowed(&headers);
     headers.push(("Connection", "close"));
     headers.extend(more);
-    let bytes = http::request("POST", "/ingest/demo", &headers, body.as_bytes());
+    let path = format!("/ingest/{source}");
+    let bytes = http::request("POST", &path, &headers, body.as_bytes());
 
     let response = async {
         let mut connection = http::RawConnection::try_connect(ingest).await.ok()?;

@@ -1,6 +1,7 @@
 //! Stops 1.2.0 with a backlog, and follows the upgrade guide while events arrive.
 
-use super::existing::{self, Outage, Session, WAITING_RETRIES};
+use super::archive::Archive;
+use super::existing::{self, FAILED_DELIVERIES, Outage, Session};
 use super::releases::{self, RELEASE_1_2};
 use super::traffic::{
     self, EVENTS_PER_STEP, assert_all_delivered, assert_keys_in_order, assert_stream_is_complete,
@@ -14,11 +15,12 @@ use hooks_testkit::TIMEOUT;
 /// How many events `latest_only` reduces to one.
 const BURST: usize = 3;
 
-/// All that 1.2.0 has stored must survive: its events, waiting deliveries, open incident, session
-/// and token.
+/// All that 1.2.0 has stored must survive: its events and their index, its waiting and given-up
+/// deliveries, and its open incident, session and token.
 pub async fn upgrade_from_1_2_delivers_the_backlog() {
     let stack = releases::start(RELEASE_1_2, "backlog.yaml").await;
     existing::add_source_and_subscriptions(&stack).await;
+    let archive = Archive::start(&stack).await;
     let outage = Outage::start(&stack).await;
     let debounced = Debounced::start(&stack).await;
     let session = Session::start(&stack).await;
@@ -45,8 +47,10 @@ pub async fn upgrade_from_1_2_delivers_the_backlog() {
     outage.assert_unchanged(&stack).await;
     outage.end(&stack).await;
     debounced.end(&stack).await;
+    archive.assert_searchable(&stack).await;
+    archive.deliver(&stack).await;
 
-    assert_all_delivered(&stack, WAITING_RETRIES + 1).await;
+    assert_all_delivered(&stack, FAILED_DELIVERIES + 1).await;
     assert_keys_in_order(&stack).await;
 }
 

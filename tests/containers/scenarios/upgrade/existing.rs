@@ -7,40 +7,54 @@ use hooks_testkit::TIMEOUT;
 use hooks_testkit::http;
 use serde_json::Value;
 
-/// How many deliveries wait for a retry during the upgrade. Their events are the first in the log.
-pub const WAITING_RETRIES: usize = 3;
+/// How many deliveries wait for a retry during the upgrade.
+const WAITING_RETRIES: usize = 3;
+/// How many are given up before it.
+const GIVEN_UP: usize = 2;
+/// All deliveries of an [`Outage`].
+pub const FAILED_DELIVERIES: usize = WAITING_RETRIES + GIVEN_UP;
 
 /// Adds the managed source `demo`, a plain subscription, and one with a script and an ordering key.
 pub async fn add_source_and_subscriptions(stack: &Stack) {
-    let verifier = "--verifier=standard_webhooks";
-    let secret = "--secret-file=/upgrade/demo-secret.txt";
-    stack
-        .hooksctl(&["sources", "add", "demo", verifier, secret])
-        .await;
+    add_source(stack, "demo").await;
 
     let script = "--transform=/upgrade/add-key.js";
     add_subscription(stack, "plain", &["--max-in-flight=20"]).await;
     add_subscription(stack, "keyed", &["--ordering-key=sender", script]).await;
 }
 
-/// Adds a subscription whose name is also its path at the receiver.
+/// Adds a managed source that accepts the events of [`load`].
+pub async fn add_source(stack: &Stack, name: &str) {
+    let verifier = "--verifier=standard_webhooks";
+    let secret = "--secret-file=/upgrade/demo-secret.txt";
+    stack
+        .hooksctl(&["sources", "add", name, verifier, secret])
+        .await;
+}
+
+/// Adds a subscription to `demo` whose name is also its path at the receiver.
 pub async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
     let url = format!("http://receiver:8090/{name}");
+    let args = [&["add", "demo", &url, "--name", name], options].concat();
+    subscriptions(stack, &args).await;
+}
+
+/// Runs `hooksctl subscriptions`, by the name that the running release has for it.
+pub async fn subscriptions(stack: &Stack, args: &[&str]) {
     let command = if runs_1_2(stack) {
         "push"
     } else {
         "subscriptions"
     };
-    let mut args = vec![command, "add", "demo", &url, "--name", name];
-    args.extend(options);
-    stack.hooksctl(&args).await;
+    stack.hooksctl(&[&[command], args].concat()).await;
 }
 
 fn runs_1_2(stack: &Stack) -> bool {
     stack.variable("HOOKS_TAG") == Some(RELEASE_1_2)
 }
 
-/// A subscription whose receiver is down, with waiting retries and an open incident.
+/// A subscription whose receiver is down, with given-up deliveries, waiting retries and an open
+/// incident.
 pub struct Outage {
     /// The result of [`describe_outage`] before the upgrade.
     description: String,
@@ -51,7 +65,16 @@ pub struct Outage {
 impl Outage {
     pub async fn start(stack: &Stack) -> Self {
         ledger::control_receiver(stack, "reject_path=/down").await;
-        add_subscription(stack, "down", &["--where=sender=early", "--retry=1h"]).await;
+        add_subscription(stack, "down", &["--where=sender=early", "--retry=1s"]).await;
+        for number in 0..GIVEN_UP {
+            load::send_one(stack.ingest(), "demo", &format!("early-lost{number}")).await;
+        }
+        let given_up = "select count(*) from deliveries where state = 'failed'";
+        stack
+            .until_psql(TIMEOUT, given_up, &GIVEN_UP.to_string())
+            .await;
+
+        subscriptions(stack, &["update", "down", "--retry=1h"]).await;
         load::send(stack.ingest(), "early", WAITING_RETRIES, 1).await;
 
         let waiting = "select count(*) from deliveries where state = 'pending' and attempts > 0";
@@ -70,7 +93,8 @@ impl Outage {
             ("failing", "problem.opened")
         };
         let open = "with due as (update alert_evaluation set next_at = now())
-            select kind from incidents where opened_at is not null and closed_at is null";
+            select kind from incidents
+            where kind like '%failing' and opened_at is not null and closed_at is null";
         stack.until_psql(TIMEOUT, open, kind).await;
 
         Self {
@@ -79,7 +103,8 @@ impl Outage {
         }
     }
 
-    /// Checks that the retries have kept their times, and that the same incident is open.
+    /// Checks that the deliveries have kept their states and times, and that the same incident is
+    /// open.
     pub async fn assert_unchanged(&self, stack: &Stack) {
         assert_eq!(describe_outage(stack).await, self.description);
     }
@@ -113,13 +138,15 @@ pub async fn until_inspector_evaluates(stack: &Stack) {
     stack.until_psql(TIMEOUT, &sql, "t").await;
 }
 
-/// A line for each delivery of a subscription with an open incident.
+/// A line for each delivery of a subscription with an open incident about its failures.
 async fn describe_outage(stack: &Stack) -> String {
     let sql = "
-        select incident.opened_at, delivery.id, delivery.state, delivery.next_attempt_at
+        select incident.opened_at, delivery.id, delivery.state, delivery.next_attempt_at,
+            delivery.completed_at, delivery.failure, delivery.attempts
         from incidents incident
         join deliveries delivery on delivery.subscription_id = incident.subject
-        where incident.closed_at is null and incident.opened_at is not null
+        where incident.kind like '%failing'
+            and incident.closed_at is null and incident.opened_at is not null
         order by delivery.id";
     stack.psql(sql).await
 }

@@ -1,5 +1,6 @@
 //! Upgrades to this build: a rolling one from the previous release, and conversions from 1.2.0.
 
+mod archive;
 mod backlog;
 mod configurations;
 mod existing;

@@ -1,6 +1,7 @@
 //! Follows the upgrade guide to this build and back, while events arrive.
 
-use super::existing::{self, Outage, Session, WAITING_RETRIES};
+use super::archive::Archive;
+use super::existing::{self, FAILED_DELIVERIES, Outage, Session};
 use super::releases::{self, PREVIOUS, SERVICES};
 use super::traffic::{self, count_events, until_new_events_are_delivered};
 use crate::ledger;
@@ -26,6 +27,7 @@ const MIGRATION: &str = "
 pub async fn upgrade_and_rollback_under_load_lose_nothing() {
     let stack = releases::start(PREVIOUS, "backlog.yaml").await;
     existing::add_source_and_subscriptions(&stack).await;
+    let archive = Archive::start(&stack).await;
     let outage = Outage::start(&stack).await;
     let session = Session::start(&stack).await;
     let token = stack.token().await;
@@ -45,6 +47,8 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
     session.assert_signed_in(&stack).await;
     existing::until_inspector_evaluates(&stack).await;
     outage.assert_unchanged(&stack).await;
+    archive.assert_searchable(&stack).await;
+    archive.deliver(&stack).await;
 
     let stack = stack.set("HOOKS_TAG", PREVIOUS);
     roll_back(&stack).await;
@@ -60,7 +64,7 @@ pub async fn upgrade_and_rollback_under_load_lose_nothing() {
     ledger::assert_stored_once(&stack, "upgrade", &outcome).await;
     ledger::assert_gapless(&stack).await;
     traffic::assert_stream_is_complete(&stack, &token).await;
-    traffic::assert_all_delivered(&stack, WAITING_RETRIES).await;
+    traffic::assert_all_delivered(&stack, FAILED_DELIVERIES).await;
     traffic::assert_keys_in_order(&stack).await;
 }
 

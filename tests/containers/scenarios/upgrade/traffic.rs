@@ -1,5 +1,6 @@
 //! The events that arrive during an upgrade, and the checks that all of them are delivered.
 
+use super::archive::ARCHIVED_EVENTS;
 use crate::ledger::{self, ReceivedRequest};
 use crate::load::BackgroundLoad;
 use crate::stack::Stack;
@@ -29,7 +30,7 @@ pub async fn until_new_events_are_delivered(stack: &Stack, traffic: &BackgroundL
 
     let delivering = format!(
         "select count(distinct subscription_id) from deliveries \
-         where state = 'delivered' and sequence > {newest}"
+         where source = 'demo' and state = 'delivered' and sequence > {newest}"
     );
     stack.until_psql(TIMEOUT, &delivering, "2").await;
 }
@@ -57,10 +58,11 @@ pub async fn assert_stream_is_complete(stack: &Stack, token: &str) {
     );
 }
 
-/// Checks that `plain` and `keyed` have got every event, and the others `other_deliveries` in all.
+/// Checks that `plain`, `keyed` and `archive` have got every event of their sources, and the others
+/// `other_deliveries` in all.
 pub async fn assert_all_delivered(stack: &Stack, other_deliveries: usize) {
     let events = count_events(stack).await;
-    let deliveries = 2 * events + other_deliveries;
+    let deliveries = 2 * events + ARCHIVED_EVENTS + other_deliveries;
     ledger::until_delivered(stack, deliveries, TIMEOUT).await;
 
     let received = ledger::received(stack).await;
@@ -69,7 +71,7 @@ pub async fn assert_all_delivered(stack: &Stack, other_deliveries: usize) {
     plain.dedup();
     assert_eq!(plain.len(), events, "events at /plain");
 
-    ledger::assert_deliveries_match(stack, events, 0).await;
+    ledger::assert_deliveries_match(stack, events + ARCHIVED_EVENTS, 0).await;
 }
 
 /// Checks that each key's events arrived in order, at the path that the script has set.
