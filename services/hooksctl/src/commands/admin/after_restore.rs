@@ -102,10 +102,14 @@ fn missing_choice() -> CommandError {
 }
 
 fn report_copy(paused: i64) {
-    done(&format!(
-        "paused {}, recovery and the heartbeat",
-        counted(paused, "subscription")
-    ));
+    if paused == 0 {
+        done("paused recovery and the heartbeat; no subscription was active");
+    } else {
+        done(&format!(
+            "paused {}, recovery and the heartbeat",
+            counted(paused, "subscription")
+        ));
+    }
     note(&format!(
         "\nThe subscriptions have the original's receivers. Change the URL and the credentials of \
          each that you need, and then run `{}`.",
