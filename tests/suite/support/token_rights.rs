@@ -44,3 +44,19 @@ pub async fn invite_admin(relay: &Relay, token: &str) -> Value {
         .await
         .json()
 }
+
+/// The sources among `one` and `two` that a token reads, on which all services must agree.
+pub async fn readable_sources(relay: &Relay, token: &str) -> Vec<&'static str> {
+    let mut readable = Vec::new();
+    for source in ["one", "two"] {
+        let is_streamed = read_status(relay, token, source).await == 200;
+        for path in ["/api/sources", "/sources"] {
+            let response = relay.get(token, &format!("{path}/{source}")).await;
+            assert_eq!(response.status == 200, is_streamed, "{path}/{source}");
+        }
+        if is_streamed {
+            readable.push(source);
+        }
+    }
+    readable
+}

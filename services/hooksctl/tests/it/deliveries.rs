@@ -5,7 +5,6 @@ use crate::support::relay::{
     wait_for_deliveries, whole_relay,
 };
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::relay::ADMIN;
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
@@ -103,60 +102,6 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
         .run(&["deliveries", "retry", "demo/1", "dlv_nosuch"])
         .await;
     assert_says(&mixed, 4, &["dlv_nosuch"]);
-}
-
-#[tokio::test]
-async fn state_selects_by_the_words_that_lists_print() {
-    let relay = push_relay("").await;
-    let receiver = Receiver::start().await;
-    receiver.respond("/down", Script::status(500));
-    let down = receiver.url("/down");
-    add_subscription(&relay, "once", &down, &["--retry=none", "--where=n=1"]).await;
-    add_subscription(&relay, "queue", &down, &["--retry=1h", "--ordering-key=k"]).await;
-    store_demo(&relay, "one", br#"{"k": 1, "n": 1}"#).await;
-    store_demo(&relay, "two", br#"{"k": 1, "n": 2}"#).await;
-    wait_for_deliveries(&relay, "once", "failed", 1, 1).await;
-    wait_for_deliveries(&relay, "queue", "pending", 1, 1).await;
-    wait_for_deliveries(&relay, "queue", "pending", 2, 0).await;
-    let admin = as_admin(&relay);
-
-    for (state, deliveries, events) in [
-        ("waiting", 1, vec![2]),
-        ("retrying", 1, vec![1]),
-        ("given-up", 1, vec![1]),
-        ("backlog", 2, vec![2, 1]),
-        ("failures", 2, vec![1]),
-        ("delivered", 0, vec![]),
-    ] {
-        let listed = admin.json(&["deliveries", "list", "--state", state]).await;
-        assert_eq!(listed.len(), deliveries, "{state}: {listed:?}");
-
-        let listed = admin
-            .json(&["events", "list", "demo", "--state", state])
-            .await;
-        let sequences: Vec<_> = listed.iter().map(|event| &event["sequence"]).collect();
-        assert_eq!(json!(sequences), json!(events), "{state}");
-    }
-
-    let retry = ["deliveries", "retry", "--state=failures", "--dry-run"];
-    let plan = admin.run(&retry).await.expect_success().stdout;
-    assert!(plan.starts_with("1 retrying and 1 given up"), "{plan}");
-
-    let cancel = [
-        "deliveries",
-        "cancel",
-        "-s",
-        "queue",
-        "--state=waiting",
-        "-y",
-    ];
-    assert_eq!(admin.json(&cancel).await[0]["cancelled"], 1);
-    let left = admin.json(&["deliveries", "list", "--state=backlog"]).await;
-    assert_eq!((left.len(), &left[0]["sequence"]), (1, &json!(1)));
-
-    // It meant only "given up", and would now look like "failing".
-    let output = admin.run(&["deliveries", "list", "--state=failed"]).await;
-    assert_says(&output, 2, &["invalid value", "failures"]);
 }
 
 #[tokio::test]
@@ -336,29 +281,4 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
         .expect_success();
     assert_says(&all, 0, &["2 events of demo to a: 2 delivered"]);
     wait_for_deliveries(&relay, "a", "delivered", 2, 2).await;
-}
-
-#[tokio::test]
-async fn event_is_called_deleted_only_if_the_inspector_has_none() {
-    let relay = push_relay("").await;
-    let receiver = Receiver::start().await;
-    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
-    store_demo(&relay, "one", b"{}").await;
-    let id = &wait_for_deliveries(&relay, "a", "delivered", 1, 1).await[0];
-
-    // The receiver plays an inspector that has the delivery, but not its event.
-    let path = format!("/api/deliveries/{id}");
-    let delivery = relay.get(ADMIN, &path).await.text();
-    receiver.respond(&path, Script::status(200).body(delivery));
-
-    for (status, expected) in [(404, "deleted, received"), (500, "type unknown, received")] {
-        receiver.respond("/api/events/demo/1", Script::status(status));
-        let output = as_admin(&relay)
-            .run_with(
-                &["deliveries", "show", id],
-                &[("HOOKS_INSPECTOR", &receiver.url(""))],
-            )
-            .await;
-        assert!(output.stdout.contains(expected), "{output:?}");
-    }
 }

@@ -4,7 +4,7 @@
 use crate::support::destinations::{SCRIPT, assert_prints, file, store_three};
 use crate::support::relay::{add_subscription, as_admin, push_relay, store_demo, store_in};
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::receiver::{Certificate, Receiver};
+use hooks_testkit::receiver::Receiver;
 use serde_json::json;
 
 #[tokio::test]
@@ -124,98 +124,4 @@ async fn preview_shows_each_result_and_sends_nothing() {
     assert_eq!(newest.len(), 1);
     assert_eq!(newest[0]["result"]["outcome"], json!("cancel"));
     assert!(receiver.requests().is_empty());
-}
-
-#[tokio::test]
-async fn export_applies_without_changes_and_neither_prints_a_secret() {
-    let relay = push_relay("").await;
-    store_demo(&relay, "one", b"{}").await;
-
-    let certificate = Certificate::self_signed(&["localhost"]);
-    let pem = file(
-        &relay,
-        "both.pem",
-        &(certificate.pem() + &certificate.key_pem()),
-    );
-    let script = file(
-        &relay,
-        "a.js",
-        "function handler(hunter) { return hunter; }",
-    );
-    let secrets = [
-        "--header",
-        "X-Key: hunter",
-        "--basic-auth",
-        "${me}:hunter",
-        "--transform",
-        &script,
-        "--cert",
-        &pem,
-    ];
-    add_subscription(&relay, "true", "https://localhost:9/a?key=hunter", &secrets).await;
-
-    let chat = "http://127.0.0.1:9/api/v1/external/slack_incoming/hunter";
-    add_subscription(
-        &relay,
-        "chat",
-        chat,
-        &["--rate", "0.1", "--where", "type=a"],
-    )
-    .await;
-    add_subscription(
-        &relay,
-        "keyed",
-        "http://127.0.0.2:9/hooks/hunter0123456789",
-        &[],
-    )
-    .await;
-    add_subscription(
-        &relay,
-        "letters",
-        "http://127.0.0.2:9/hooks/catch/1234567/2abc9xy/",
-        &[],
-    )
-    .await;
-    add_subscription(&relay, "plain", "http://127.0.0.1:9/plain", &[]).await;
-
-    let export = as_admin(&relay).run(&["subscriptions", "export"]).await;
-    assert_prints(
-        &export,
-        0,
-        &["rate: 0.1\n", "url: http://127.0.0.1:9/***\n"],
-    );
-    assert!(!export.stdout.contains("2abc9xy") && !export.stdout.contains("/plain"));
-
-    let whole = as_admin(&relay)
-        .run(&["subscriptions", "export", "--show-urls"])
-        .await;
-    assert!(whole.stdout.contains("/hooks/catch/1234567/2abc9xy/"));
-    assert!(!export.stdout.contains("PRIVATE KEY"));
-
-    let plan = async |old: &str, new: &str, more: &[&str]| {
-        let path = file(&relay, "export.yaml", &export.stdout.replace(old, new));
-        as_admin(&relay)
-            .run(&[&["subscriptions", "apply", &path, "--dry-run"], more].concat())
-            .await
-    };
-
-    let output = plan("", "", &[]).await;
-    assert_prints(&output, 0, &["nothing to do: 5 subscriptions"]);
-
-    for more in [&[][..], &["--json"]] {
-        let output = plan("http://127.0.0.1:9/***", &format!("{chat}2"), more).await;
-        assert_prints(&output, 1, &["url", ":9/***"]);
-    }
-    let keyed = plan("rate: 0.1", "ordering_key: missing", &[]).await;
-    assert_prints(&keyed, 1, &["rate 0.1 → null"]);
-
-    let keyed = plan("plain:", "plain:\n      ordering_key: missing", &[]).await;
-    assert_prints(&keyed, 1, &["warning: plain: "]);
-
-    for (old, new) in [
-        ("127.0.0.2", "127.0.0.3"),
-        ("source: demo", "source: hooks.system"),
-    ] {
-        assert_prints(&plan(old, new, &[]).await, 2, &["none is stored"]);
-    }
 }

@@ -1,7 +1,5 @@
 //! `subscriptions`: how operators manage subscriptions.
 
-mod apply;
-
 use crate::support::relay::{
     add_subscription, as_admin, assert_says, push_relay, store_demo, whole_relay, yaml,
 };

@@ -4,6 +4,7 @@
 #[allow(dead_code, reason = "the quick tests use the rest")]
 mod support;
 
+mod captured_secrets;
 mod conversion;
 mod debounce_example;
 mod deliveries;
@@ -12,6 +13,7 @@ mod dev;
 mod doctor;
 mod export;
 mod first_minutes;
+mod first_subscription;
 mod forward;
 mod forward_reports;
 mod grammar;
@@ -27,6 +29,7 @@ mod responses;
 mod selection;
 mod send;
 mod silent_connections;
+mod sources;
 mod subscriptions;
 mod summaries;
 mod terminal_output;

@@ -1,5 +1,7 @@
 //! `subscriptions`: how operators manage subscriptions.
 
+mod apply;
+
 use crate::support::relay::{
     add_subscription, as_admin, assert_says, push_relay, show_delivery, store_demo,
     wait_for_deliveries, wait_for_hand_over, whole_relay, yaml,

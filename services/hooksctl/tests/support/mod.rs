@@ -1,9 +1,11 @@
 //! What the quick and the slow tests share.
 
+pub mod captured_secrets;
 pub mod destinations;
 pub mod dev;
 pub mod doctor;
 pub mod export;
+pub mod first_subscription;
 pub mod foreign_folder;
 pub mod forward;
 pub mod forward_reports;

@@ -19,6 +19,7 @@ mod maintenance;
 mod maintenance_of_push;
 mod ordering_keys;
 mod outages;
+mod overlap;
 mod period_health;
 mod probes;
 mod processes;

@@ -12,6 +12,7 @@ pub mod lag;
 pub mod maintenance;
 pub mod model;
 pub mod outages;
+pub mod overlap;
 pub mod probes;
 pub mod processes;
 pub mod readiness;

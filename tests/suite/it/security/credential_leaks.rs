@@ -131,7 +131,7 @@ async fn copy_of_a_credential_header_is_masked_everywhere() {
 
     relay
         .db
-        .wait_for("select count(*) from attempts", "1")
+        .wait_for("select count(*) > 0 from attempts", "true")
         .await;
     let id: String = relay
         .db

@@ -1,3 +1,4 @@
 //! How the services read and reload `hooks.yaml`.
 
+mod reload;
 mod unknown_keys;

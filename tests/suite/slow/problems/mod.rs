@@ -8,4 +8,5 @@ mod lost_webhooks;
 mod missing_webhooks;
 mod same_cause;
 mod severity;
+mod unreadable_events;
 mod views;

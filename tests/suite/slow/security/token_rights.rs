@@ -1,9 +1,12 @@
 //! Rights are checked when they are used, by the same rules in every service.
 
-use crate::support::token_rights::{SOURCES, create, invite_admin, plaintext, read_status};
+use crate::support::token_rights::{
+    SOURCES, create, invite_admin, plaintext, read_status, readable_sources,
+};
 use crate::support::{push_relay, store_event, whole_relay};
 use hooks_testkit::TIMEOUT;
-use hooks_testkit::relay::ADMIN;
+use hooks_testkit::http::{exchange, request};
+use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::tokens::NewToken;
 use serde_json::{Value, json};
 
@@ -117,4 +120,129 @@ async fn tokens_in_the_database_are_audited_and_all_are_listed() {
     }
     let list = relay.ctl(&["tokens", "list"]).await;
     assert_eq!(list.stdout.matches("many").count(), 250);
+}
+
+async fn publish_status(relay: &Relay, token: &str) -> u16 {
+    let bearer = format!("Bearer {token}");
+    let body = br#"{"type": "a", "data": 1}"#;
+    exchange(
+        relay.address(Program::Ingest),
+        &request("POST", "/publish/shop", &[("Authorization", &bearer)], body),
+    )
+    .await
+    .status
+}
+
+#[tokio::test]
+async fn tokens_streams_and_invites_end_with_the_rights_of_their_creator() {
+    let relay = whole_relay(SOURCES).await;
+    relay.user("grace", "admin", &[]).await;
+    let (ada, login) = relay.user("ada", "admin", &[]).await;
+    let listener = create(&relay, &login, "/api/me/tokens", "listener", "one").await;
+    let publisher = create(&relay, &login, "/api/me/tokens", "publish", "shop").await;
+    let unowned = create(&relay, &login, "/api/tokens", "pat", "admin").await;
+    let grandchild = create(
+        &relay,
+        plaintext(&unowned),
+        "/api/tokens",
+        "listener",
+        "two",
+    )
+    .await;
+    let own_invite = invite_admin(&relay, &login).await;
+    let token_invite = invite_admin(&relay, plaintext(&unowned)).await;
+    let mut stream = relay.listen(plaintext(&listener), "one").await;
+    assert_eq!(publish_status(&relay, plaintext(&publisher)).await, 200);
+
+    let path = format!("/api/users/{ada}");
+    let demoted = relay
+        .call(ADMIN, "PATCH", &path, json!({"role": "member"}))
+        .await
+        .json();
+
+    let remaining_ids: Vec<&Value> = demoted["unowned_tokens"]
+        .as_array()
+        .expect("tokens")
+        .iter()
+        .map(|token| &token["id"])
+        .collect();
+    assert_eq!(remaining_ids, [&unowned["id"], &grandchild["id"]]);
+    stream.to_end(TIMEOUT).await;
+    assert_eq!(read_status(&relay, plaintext(&listener), "one").await, 403);
+    assert_eq!(publish_status(&relay, plaintext(&publisher)).await, 403);
+
+    relay
+        .call(ADMIN, "PATCH", &path, json!({"role": "admin"}))
+        .await;
+    assert_eq!(
+        relay.sign_up(&own_invite["code"], "mallory").await,
+        410,
+        "an ended invite stays ended"
+    );
+
+    let deactivated = relay
+        .ctl(&["users", "deactivate", "ada@example.com", "--yes"])
+        .await;
+    let id = unowned["id"].as_str().expect("an id");
+    assert!(
+        deactivated
+            .stderr
+            .contains(&format!("hooksctl tokens revoke {id}")),
+        "{}",
+        deactivated.stderr
+    );
+
+    relay.ctl(&["tokens", "revoke", id]).await;
+    assert_eq!(relay.sign_up(&token_invite["code"], "mallory").await, 410);
+    assert_eq!(
+        read_status(&relay, plaintext(&grandchild), "two").await,
+        200,
+        "revoking one token does not revoke another"
+    );
+}
+
+#[tokio::test]
+async fn lists_show_what_a_token_may_really_do() {
+    let relay = whole_relay(SOURCES).await;
+    let (owner, _) = relay.user("mem", "member", &["one", "two"]).await;
+    let cases = [
+        // This is what the previous release stores when it is asked for `one`.
+        ("hk_earlier", "one account", "account", "one two"),
+        ("hk_demoted", "admin shop two", "two", "two"),
+        ("hk_useless", "shop", "", ""),
+    ];
+    let words = |text: &'static str| text.split_whitespace().collect::<Vec<_>>();
+
+    for (text, scopes, effective_scopes, readable) in cases {
+        let token = hooks_testkit::tokens::NewToken {
+            text,
+            name: text,
+            kind: "pat",
+            scopes: &words(scopes),
+            owner: Some(owner.parse().expect("an id")),
+        };
+        relay.db.insert_token(&token).await;
+
+        assert_eq!(readable_sources(&relay, text).await, words(readable));
+        let newest = &relay.get(ADMIN, "/api/tokens").await.json()["items"][0];
+        assert_eq!(
+            newest["effective_scopes"],
+            json!(words(effective_scopes)),
+            "{newest}"
+        );
+    }
+
+    let list = ["tokens", "list"];
+    for output in [
+        relay.ctl(&list).await,
+        relay.try_ctl_on_database(&list).await,
+    ] {
+        let mut lines = output.stdout.lines();
+        let line = lines
+            .find(|line| line.contains("hk_earlier"))
+            .expect("listed");
+        assert!(line.contains("all its sources"), "{line}");
+    }
+    let page = relay.get(ADMIN, "/tokens").await.text();
+    assert!(page.contains("with all their sources") && !page.contains("one · "));
 }
