@@ -1,5 +1,4 @@
-//! What a worker does at the same time: a claim beside a result or a change of health, and two
-//! claims side by side.
+//! What a worker does at the same time: a claim beside a result or a change of health.
 
 use crate::support::credentials::subscribe;
 use crate::support::keyed::sequence_and_attempt;

@@ -1,5 +1,4 @@
-//! What a worker does at the same time: a claim beside a result or a change of health, and two
-//! claims side by side.
+//! What a worker does at the same time: a claim beside a commit, and two claims side by side.
 
 use crate::support::overlap::{proxy_for, start_behind};
 use crate::support::rig::{Rig, SOURCE, settings_context};
