@@ -23,7 +23,7 @@ async fn ticked_and_single_retries_suggest_no_success() {
         .text(done.header("location").expect("a redirect"))
         .await;
     assert_order(&text, &["2 deliveries have no result yet"]);
-    assert!(!text.contains("No subscription has failures"), "{text}");
+    assert_no_success(&text);
 }
 
 #[tokio::test]

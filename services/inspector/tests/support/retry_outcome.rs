@@ -43,7 +43,11 @@ impl Incident {
 }
 
 pub fn assert_no_success(text: &str) {
-    for claim in ["No subscription has failures", "delivered to shop"] {
+    for claim in [
+        "No subscription has failures",
+        "has no failures",
+        "delivered to shop",
+    ] {
         assert!(!text.contains(claim), "{claim}: {text}");
     }
 }

@@ -106,14 +106,22 @@ fn empty_tab(view: &ListView<'_>) -> Markup {
         };
     }
 
+    let chosen = view.selected_subscription.as_ref();
+    let name = chosen.map(|one| &one.settings.name);
+
     html! { @match view.tab {
         Tab::Failures => {
-            h2 { "No subscription has failures" }
-            p { "No delivery is retrying or was given up." }
+            @if let Some(name) = name {
+                h2 { (name) " has no failures" }
+                p { "None of its deliveries is retrying or was given up." }
+            } @else {
+                h2 { "No subscription has failures" }
+                p { "No delivery is retrying or was given up." }
+            }
             (forwarder_note(view))
         },
         Tab::Waiting => {
-            h2 { "Nothing is waiting" }
+            h2 { "Nothing is waiting" @if let Some(name) = name { " for " (name) } }
             p { "Events appear here when a subscription is paused or falls behind." }
         },
         _ => {
