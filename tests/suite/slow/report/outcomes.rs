@@ -187,3 +187,19 @@ async fn scripts_and_debounce_get_their_own_columns() {
         ],
     );
 }
+
+#[tokio::test]
+async fn deleted_subscription_is_reported_by_its_id() {
+    let relay = after_an_outage().await;
+    let ids = relay
+        .db
+        .query_one("select id from subscriptions", &[])
+        .await;
+    let id: String = ids.get(0);
+
+    ctl(&relay, "subscriptions rm billing --yes").await;
+
+    let csv = ctl(&relay, &format!("report -s {id} --events --csv")).await;
+    assert_eq!(column(&csv.stdout, "outcome")[0], "delivered");
+    assert_eq!(column(&csv.stdout, "event").len(), 4);
+}

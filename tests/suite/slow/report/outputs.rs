@@ -2,9 +2,10 @@
 
 use crate::support::pages::{assert_has, page};
 use crate::support::push_relay;
-use crate::support::report::{SHOP, after_an_outage, column, run, shop};
+use crate::support::report::{SHOP, after_an_outage, column, ctl, run, send, shop};
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::relay::ADMIN;
+use serde_json::json;
 use time::macros::datetime;
 
 #[tokio::test]
@@ -90,6 +91,19 @@ async fn member_sees_only_their_sources_and_no_words_of_a_handler() {
         &["4 Received 1 Delivered", "2 Given up", "shop/2", "shop/3"],
     );
     assert!(!listed.contains("shop/1"), "{listed}");
+}
+
+#[tokio::test]
+async fn condition_that_matches_nothing_is_pointed_out() {
+    let relay = shop().await;
+    send(&relay, json!({"data": {"currency": "jpy"}})).await;
+
+    let mistyped = ctl(&relay, "report shop currency=jpy --check").await;
+    let hint = "Did you mean `data.currency=jpy`?";
+    assert_has(&mistyped.stderr, &["No event of this period matches", hint]);
+
+    let correct = ctl(&relay, "report shop data.currency=jpy --check").await;
+    assert!(!correct.stderr.contains("No event"), "{correct:?}");
 }
 
 #[tokio::test]

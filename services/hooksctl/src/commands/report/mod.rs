@@ -184,7 +184,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
     let result = if args.lists_events() {
         events::print(&inspector, query, format).await
     } else {
-        print_totals(&inspector, query, format, args.check).await
+        print_totals(global, &inspector, query, format, args.check).await
     };
     let Err(error) = result else { return Ok(()) };
 
@@ -199,6 +199,7 @@ pub(crate) async fn run(global: &Global, args: Args) -> Result<()> {
 }
 
 async fn print_totals(
+    global: &Global,
     inspector: &Inspector,
     mut query: ReportQuery,
     format: Format,
@@ -215,6 +216,7 @@ async fn print_totals(
         Format::Csv => raw(&report.to_csv()),
     };
     remarks::print(&report, &query);
+    remarks::print_if_nothing_matches(global, &report, &query).await;
 
     // The result of the check counts even if nobody has read the output to its end.
     if is_check && !is_settled(&report) {

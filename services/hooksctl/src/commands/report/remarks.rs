@@ -1,5 +1,7 @@
 //! What follows the totals on standard error: what they leave out, and what is left to do.
 
+use crate::args::Global;
+use crate::commands::events::search_hints;
 use crate::output::{
     Hint, counted, hooksctl, labelled_command, note, printable, quoted, zoned_time,
 };
@@ -32,6 +34,20 @@ pub fn print(report: &Report, query: &ReportQuery) {
     if let Some(others @ 1..) = unsettled.len().checked_sub(MAX_REMARKS) {
         let others = counted(others as i64, "other subscription");
         note(&format!("\nEvents are also unsettled for {others}."));
+    }
+}
+
+/// A mistyped condition gives only zeros, which look as if all were well.
+pub async fn print_if_nothing_matches(global: &Global, report: &Report, query: &ReportQuery) {
+    let has_condition =
+        query.q.is_some() || query.event_type.is_some() || query.provider_id.is_some();
+    if !has_condition || report.sources.iter().any(|one| one.received > 0) {
+        return;
+    }
+
+    note("\nNo event of this period matches, so the report counts nothing.");
+    for hint in search_hints(global, query.source.as_deref(), query.q.as_deref()).await {
+        note(&hint);
     }
 }
 
