@@ -67,7 +67,7 @@ pub struct Args {
     #[arg(long, group = "where", value_name = "URL")]
     to: Option<String>,
     /// Deliver again to a subscription
-    #[arg(long, group = "where", value_name = "NAME")]
+    #[arg(long, short = 's', group = "where", value_name = "NAME")]
     subscription: Vec<String>,
     /// Send one event to the connected listeners
     #[arg(
