@@ -130,8 +130,9 @@ impl IngestError {
             | IngestError::Rejected { .. }
             | IngestError::Unavailable => return None,
             IngestError::NeedsSecret => String::from(
-                "The source has no secret yet. Set it on the source's page or with \
-                 `hooksctl sources set-secret`.",
+                "The source had no secret when this request came. If it still has none, set it on \
+                 the source's page or with `hooksctl sources set-secret`. Then ask the provider to \
+                 send the event again.",
             ),
             IngestError::LateHandshake(source) => format!(
                 "The time for the first handshake has expired. Accept a secret on the source's \

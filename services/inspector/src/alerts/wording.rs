@@ -85,8 +85,8 @@ pub fn ended(incident: &Incident, reason: EndReason, remaining_work: Option<Stri
     let outcome = match reason {
         EndReason::Repaired => return repair_text(incident, remaining_work),
         EndReason::Cancelled => {
-            "is closed without a repair, because deliveries were cancelled. Replay their events if \
-             you still need them"
+            "is closed, but deliveries were cancelled, so hooks cannot confirm a repair. Replay \
+             their events if you still need them"
         }
         EndReason::Failed => {
             "is closed without a repair, because deliveries were given up. Retry them once you \

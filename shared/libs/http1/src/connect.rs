@@ -372,7 +372,11 @@ async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Conne
         }
     }
 
-    let furthest = failures.into_iter().max_by_key(progress);
+    // Among equals, name an IPv4 address. `[::1]` would suggest that only IPv6 was tried.
+    let furthest = failures.into_iter().max_by_key(|failure| {
+        let is_ipv4 = matches!(failure, ConnectError::Tcp(SocketAddr::V4(_), _));
+        (progress(failure), is_ipv4)
+    });
     Err(furthest.unwrap_or(ConnectError::NoAddress))
 }
 
@@ -603,6 +607,10 @@ mod tests {
             error.contains(&bad.to_string()) && error.contains("refused"),
             "{error}"
         );
+
+        let bad_v6 = SocketAddr::new(std::net::Ipv6Addr::LOCALHOST.into(), bad.port());
+        let error = open(&[bad, bad_v6]).await.expect_err("refused").to_string();
+        assert!(error.contains(&bad.to_string()), "{error}");
 
         assert!(open(&[]).await.is_err());
     }

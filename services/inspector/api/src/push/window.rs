@@ -19,7 +19,7 @@ pub fn because(reason: Option<WindowReason>) -> &'static str {
     match reason {
         Some(WindowReason::RateLimited) => ", because the receiver responds with 429",
         Some(WindowReason::ServerErrors) => ", because the receiver responds with server errors",
-        Some(WindowReason::NoResponse) => ", because the receiver does not respond",
+        Some(WindowReason::NoResponse) => ", because the latest requests got no response",
         Some(WindowReason::Slow) => ", because more made the receiver slower or less reliable",
         Some(WindowReason::Recovering) => ", and more with each success",
         None => "",

@@ -202,7 +202,8 @@ fn reasons(source: &str, detail: &RejectedRequestDetail) -> Vec<String> {
         "needs_secret" => {
             let set = hooksctl!("sources set-secret {source} --secret-file -");
             vec![format!(
-                "The source has no secret yet. Set it with `{set}`."
+                "The source had no secret when this request came. If it still has none, set it \
+                 with `{set}`. Then ask the provider to send the event again."
             )]
         }
         "late_handshake" => {
