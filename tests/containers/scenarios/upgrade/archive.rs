@@ -74,10 +74,10 @@ impl Archive {
     }
 }
 
-/// Searches for a field, a bare value and a word, in the complete block and behind it.
+/// Searches for a field, a bare value and a word in another case, in and behind the complete block.
 async fn assert_searches_find_events(stack: &Stack) {
     for sequence in [517, ARCHIVED_EVENTS] {
-        for prefix in ["id=archive-event", "archive-event", "EVENT"] {
+        for prefix in ["id=archive-event", "archive-event", "ARCHIVE-EVENT"] {
             let search = format!("--search={prefix}{sequence}");
             let list = stack
                 .operate(&["events", "list", "archive", &search, "--json"])
