@@ -72,7 +72,7 @@ async fn every_event_is_counted_and_listed_once_across_batches() {
     );
 
     let path = "/api/report?events=true&format=csv&fields=n";
-    assert!(relay.get(ADMIN, path).await.text() == csv);
+    assert!(relay.download(ADMIN, path).await.text() == csv);
 }
 
 #[tokio::test]
