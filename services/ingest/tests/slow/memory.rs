@@ -7,7 +7,7 @@ use crate::support::{
 };
 use futures_util::future::join_all;
 use hooks_core::config::DEFAULT_BODY_LIMIT;
-use hooks_testkit::http::{RawConnection, exchange, get, request};
+use hooks_testkit::http::{RawConnection, exchange, exchange_within, get, request};
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until_done};
 use hooks_verify::{Verifier, presets};
@@ -160,7 +160,8 @@ async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset()
                 .collect();
 
             let path = format!("/ingest/{}", sample.source);
-            let response = exchange(
+            let response = exchange_within(
+                TIMEOUT,
                 relay.address(Program::Ingest),
                 &request("POST", &path, &headers, &body(&pattern, length)),
             )

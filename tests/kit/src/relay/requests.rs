@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{ADMIN, PASSWORD, Program, Relay};
 use crate::TIMEOUT;
-use crate::http::{Body, RawConnection, RawResponse, exchange, post_form, request};
+use crate::http::{RawResponse, exchange, exchange_within, post_form, request};
 use crate::sign::{Headers, borrowed};
 use crate::sse::Stream;
 use crate::tokens::NewToken;
@@ -57,16 +57,11 @@ impl Relay {
         self.call(token, "GET", path, Value::Null).await
     }
 
-    /// As [`Self::get`], for a response of thousands of rows. Unoptimised programs need seconds of
-    /// CPU time for those, so it waits as long as for a command.
+    /// As [`Self::get`], for a response that covers thousands of events. It waits for [`TIMEOUT`].
     pub async fn download(&self, token: &str, path: &str) -> RawResponse {
         let authorization = format!("Bearer {token}");
         let bytes = request("GET", path, &[("Authorization", &authorization)], b"");
-
-        let mut connection = RawConnection::connect(self.address(Program::Inspector)).await;
-        connection.send(&bytes).await.expect(path);
-        let response = connection.recv_within(TIMEOUT, Body::Declared).await;
-        response.expect(path)
+        exchange_within(TIMEOUT, self.address(Program::Inspector), &bytes).await
     }
 
     /// Creates a user. Returns their id, and a personal token with the scopes `account` and

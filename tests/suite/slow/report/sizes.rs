@@ -138,7 +138,7 @@ async fn count_that_outlasts_a_step_is_completed_in_the_same_response() {
         .await
         .expect(slow);
 
-    let response = relay.get(ADMIN, "/api/report").await;
+    let response = relay.download(ADMIN, "/api/report").await;
     assert_eq!(response.header("transfer-encoding"), Some("chunked"));
     let shop = &response.json()["sources"][1];
     assert_eq!(shop["received"], 6_000);
