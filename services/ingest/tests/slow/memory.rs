@@ -7,7 +7,7 @@ use crate::support::{
 };
 use futures_util::future::join_all;
 use hooks_core::config::DEFAULT_BODY_LIMIT;
-use hooks_testkit::http::{RawConnection, exchange, exchange_within, get, request};
+use hooks_testkit::http::{RawConnection, exchange_within, get, request};
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until_done};
 use hooks_verify::{Verifier, presets};
