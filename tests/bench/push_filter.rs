@@ -38,7 +38,7 @@ pub async fn run(options: &Options) {
             "subscriptions",
             "apply",
             "--yes",
-            "--show-secrets",
+            "--json",
             file.path().to_str().expect("a path"),
         ])
         .await;

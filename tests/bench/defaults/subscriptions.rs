@@ -126,7 +126,7 @@ pub async fn fan_out(relay: &Testbed, subscriptions: usize, size: RunSize) -> Va
             "subscriptions",
             "apply",
             "--yes",
-            "--show-secrets",
+            "--json",
             file.path().to_str().expect("a path"),
         ])
         .await;
