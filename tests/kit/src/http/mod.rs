@@ -8,5 +8,5 @@ mod wire;
 pub use form::{csrf_token, post_form};
 pub use head::Head;
 pub(crate) use head::{allows_body, has_header};
-pub use raw::{Body, RawConnection, RawResponse, exchange, exchange_within, get, request};
+pub use raw::{Body, RawConnection, RawResponse, exchange, get, request};
 pub(crate) use wire::{Wire, dechunk};

@@ -245,19 +245,13 @@ fn timed_out(what: &str, deadline: Duration) -> io::Error {
 
 /// Sends `bytes` on a new connection and reads one response; panics if none arrives.
 pub async fn exchange(address: SocketAddr, bytes: &[u8]) -> RawResponse {
-    exchange_within(RESPONSE_TIMEOUT, address, bytes).await
-}
-
-/// As [`exchange`], with another deadline. Use it where an unoptimised program needs seconds of CPU
-/// time, which a busy machine multiplies.
-pub async fn exchange_within(deadline: Duration, address: SocketAddr, bytes: &[u8]) -> RawResponse {
     let mut connection = RawConnection::connect(address).await;
 
     // A server may reject a request before it has read all of it. The write then fails, but the
     // response still counts.
     let sent = connection.send(bytes).await;
     connection
-        .recv_within(deadline, Body::Declared)
+        .recv()
         .await
         .unwrap_or_else(|error| panic!("no response from {address}: {error} (sending: {sent:?})"))
 }

@@ -3,8 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{ADMIN, PASSWORD, Program, Relay};
-use crate::TIMEOUT;
-use crate::http::{RawResponse, exchange, exchange_within, post_form, request};
+use crate::http::{RawResponse, exchange, post_form, request};
 use crate::sign::{Headers, borrowed};
 use crate::sse::Stream;
 use crate::tokens::NewToken;
@@ -55,13 +54,6 @@ impl Relay {
     /// Reads a page or an API route of the inspector.
     pub async fn get(&self, token: &str, path: &str) -> RawResponse {
         self.call(token, "GET", path, Value::Null).await
-    }
-
-    /// As [`Self::get`], for a response that covers thousands of events. It waits for [`TIMEOUT`].
-    pub async fn download(&self, token: &str, path: &str) -> RawResponse {
-        let authorization = format!("Bearer {token}");
-        let bytes = request("GET", path, &[("Authorization", &authorization)], b"");
-        exchange_within(TIMEOUT, self.address(Program::Inspector), &bytes).await
     }
 
     /// Creates a user. Returns their id, and a personal token with the scopes `account` and

@@ -43,6 +43,7 @@ async fn backlog() -> Relay {
 
 #[tokio::test]
 async fn every_event_is_counted_and_listed_once_across_batches() {
+    hooks_testkit::run_alone();
     let relay = backlog().await;
 
     let table = ctl(&relay, "report").await.stdout;
@@ -72,7 +73,7 @@ async fn every_event_is_counted_and_listed_once_across_batches() {
     );
 
     let path = "/api/report?events=true&format=csv&fields=n";
-    assert!(relay.download(ADMIN, path).await.text() == csv);
+    assert!(relay.get(ADMIN, path).await.text() == csv);
 }
 
 #[tokio::test]
@@ -116,6 +117,7 @@ async fn flood_of_types_costs_rows_but_not_the_totals() {
 
 #[tokio::test]
 async fn count_that_outlasts_a_step_is_completed_in_the_same_response() {
+    hooks_testkit::run_alone();
     let relay = backlog().await;
     let names = (0..100).map(|n| format!("extra-{n}"));
     let add = "with added as (
@@ -138,7 +140,7 @@ async fn count_that_outlasts_a_step_is_completed_in_the_same_response() {
         .await
         .expect(slow);
 
-    let response = relay.download(ADMIN, "/api/report").await;
+    let response = relay.get(ADMIN, "/api/report").await;
     assert_eq!(response.header("transfer-encoding"), Some("chunked"));
     let shop = &response.json()["sources"][1];
     assert_eq!(shop["received"], 6_000);
