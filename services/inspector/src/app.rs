@@ -4,6 +4,7 @@ use crate::accounts::password::Hasher;
 use crate::config::InspectorConfig;
 use crate::events::feed::EventFeed;
 use crate::events::search::indexer;
+use crate::manual::Manual;
 use crate::overview::sampler;
 use crate::state::{AppState, ProcessState};
 use crate::{alerts, http, routes};
@@ -24,7 +25,7 @@ use hooks_server::{Server, ServerOptions};
 use hooks_telemetry::tasks::restarting;
 use parking_lot::RwLock;
 use std::net::TcpListener;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -89,8 +90,12 @@ pub struct Running {
 ///
 /// # Errors
 /// As for [`build`].
-pub fn start(config: InspectorConfig, addresses: &Addresses) -> Result<Running, StartError> {
-    build(config, addresses, Dependencies::default())
+pub fn start(
+    config: InspectorConfig,
+    addresses: &Addresses,
+    manual: &'static LazyLock<Manual>,
+) -> Result<Running, StartError> {
+    build(config, addresses, manual, Dependencies::default())
 }
 
 /// Opens the ports and starts serving without waiting for the database. Until the database is
@@ -103,6 +108,7 @@ pub fn start(config: InspectorConfig, addresses: &Addresses) -> Result<Running, 
 pub fn build(
     config: InspectorConfig,
     addresses: &Addresses,
+    manual: &'static LazyLock<Manual>,
     dependencies: Dependencies,
 ) -> Result<Running, StartError> {
     let target = config.primary_target()?;
@@ -153,6 +159,7 @@ pub fn build(
         scripts: hooks_outgoing::script::Runner::new(),
         dev: dependencies.dev.or_else(|| DevSettings::from_env(&env_var)),
         body_time: dependencies.body_time,
+        manual,
         pool,
         standby,
         clock: dependencies.clock,

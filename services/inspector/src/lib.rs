@@ -8,6 +8,7 @@
 
 pub mod app;
 pub mod config;
+pub mod manual;
 
 // These are public only for the integration tests.
 #[doc(hidden)]

@@ -6,6 +6,7 @@ use crate::accounts::password::Hasher;
 use crate::config::{InspectorConfig, LiveConfig};
 use crate::event_log::schemes::Schemes;
 use crate::events::feed::EventFeed;
+use crate::manual::Manual;
 use hooks_core::Clock;
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::db::Standby;
@@ -22,7 +23,7 @@ use hooks_postgres::{Pool, PooledConnection, StoreError};
 use hooks_server::body_memory::DownloadMemory;
 use parking_lot::{Mutex, RwLock};
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -106,6 +107,7 @@ pub struct ProcessState {
     pub dev: Option<DevSettings>,
     /// How long a request body may take to arrive.
     pub body_time: Duration,
+    pub manual: &'static LazyLock<Manual>,
     /// Ends the streams of open pages at shutdown.
     pub stopping: CancellationToken,
     /// The runtime that owns the database connections and runs the handlers.

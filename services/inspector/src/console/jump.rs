@@ -82,7 +82,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
             ("Go to", best_matches(pages(&context), &text)),
             ("Actions", actions(&context, &text)),
             ("Search", vec![search_link(&text)]),
-            ("Guide", guide(&text)),
+            ("Guide", guide(&context, &text)),
         ]
     };
 
@@ -329,9 +329,9 @@ fn search_link(text: &str) -> JumpResult {
     )
 }
 
-fn guide(text: &str) -> Vec<JumpResult> {
+fn guide(context: &RequestContext, text: &str) -> Vec<JumpResult> {
     let mut links = Vec::new();
-    for section in best_sections(text, MAX_SECTIONS) {
+    for section in best_sections(context.state.manual, text, MAX_SECTIONS) {
         let document = if section.heading == section.title {
             ""
         } else {

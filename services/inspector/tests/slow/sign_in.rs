@@ -1,7 +1,7 @@
 //! Tests sign-in, sessions and the protection of both.
 
 use crate::support::sign_in::{exhaust_limits, sign_in_with};
-use crate::support::test_app::{As, PASSWORD, TestApp};
+use crate::support::test_app::{As, MANUAL, PASSWORD, TestApp};
 use hooks_core::service::Addresses;
 
 #[tokio::test]
@@ -46,6 +46,7 @@ async fn password_guessing_is_limited_per_address_across_accounts_and_instances(
     let running = hooks_inspector::app::build(
         crate::support::test_app::config(&app.db, "trusted_proxies: [127.0.0.1]"),
         &Addresses::free(),
+        &MANUAL,
         Default::default(),
     )
     .expect("a second instance");

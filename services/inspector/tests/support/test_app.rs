@@ -1,5 +1,10 @@
 //! The environment of every test: a database, a running inspector, and callers of all kinds.
 
+#[path = "../../src/embedded.rs"]
+mod embedded;
+
+pub use embedded::MANUAL;
+
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::{Service, parse};
 use hooks_core::secrets::sealed::Keyring;
@@ -102,8 +107,13 @@ impl TestApp {
             ..dependencies
         };
 
-        let running = app::build(config(&db, extra), &Addresses::free(), dependencies)
-            .expect("the inspector starts");
+        let running = app::build(
+            config(&db, extra),
+            &Addresses::free(),
+            &MANUAL,
+            dependencies,
+        )
+        .expect("the inspector starts");
         let began = OffsetDateTime::now_utc()
             .replace_nanosecond(0)
             .expect("a whole second");

@@ -1,15 +1,14 @@
 //! Serves the documents of `docs` as pages. They are part of the binary, so they describe
 //! the running version and need no other host.
 
-mod document;
 mod search;
 
 pub use search::best_sections;
 
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
+use crate::manual::{Document, INDEX, Manual, Section, anchor};
 use crate::ui::layout::{detail_with, page_with};
-use document::{Document, INDEX, Section};
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::HeadingLevel;
 
@@ -21,23 +20,27 @@ const DIAGRAM_POLICY: &str =
 
 /// The path of the section about the provider with this title.
 pub fn provider_section(title: &str) -> String {
-    format!("{INDEX}/reference/providers#{}", document::anchor(title))
+    format!("{INDEX}/reference/providers#{}", anchor(title))
 }
 
 /// Shows the first page of the documentation, or the results of a search.
 pub(crate) async fn index(context: RequestContext) -> Result<Response, Error> {
+    let manual = context.state.manual;
     let query = context.query.get("q").unwrap_or_default().trim();
     if query.is_empty() {
-        let index = Document::at(INDEX).ok_or(Error::NotFound("page"))?;
+        let index = manual.document(INDEX).ok_or(Error::NotFound("page"))?;
         return Ok(page_with(
             &context,
             &index.title,
             search::form(""),
-            content(index),
+            content(manual, index),
         ));
     }
 
-    let results = html! { article.document { (search::results(query)) } (sidebar(INDEX)) };
+    let results = html! {
+        article.document { (search::results(manual, query)) }
+        (sidebar(manual, INDEX))
+    };
     Ok(detail_with(
         &context,
         BACK,
@@ -49,30 +52,33 @@ pub(crate) async fn index(context: RequestContext) -> Result<Response, Error> {
 
 /// Shows a document, a diagram or a screenshot.
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
+    let manual = context.state.manual;
     let name = format!("{}/{}", context.param("folder"), context.param("name"));
     if name.ends_with(".svg")
-        && let Some(diagram) = document::file(&name)
+        && let Some(diagram) = manual.file(&name)
     {
         return Ok(Response::new(200, "image/svg+xml", diagram)
             .with_header("Content-Security-Policy", DIAGRAM_POLICY));
     }
     if name.ends_with(".png")
-        && let Some(screenshot) = document::file(&name)
+        && let Some(screenshot) = manual.file(&name)
     {
         return Ok(Response::new(200, "image/png", screenshot));
     }
 
-    let document = Document::at(&format!("{INDEX}/{name}")).ok_or(Error::NotFound("page"))?;
+    let document = manual
+        .document(&format!("{INDEX}/{name}"))
+        .ok_or(Error::NotFound("page"))?;
     Ok(detail_with(
         &context,
         BACK,
         &document.title,
         search::form(""),
-        content(document),
+        content(manual, document),
     ))
 }
 
-fn content(document: &Document) -> Markup {
+fn content(manual: &Manual, document: &Document) -> Markup {
     // Each part is a section, followed by the deeper ones that are folded with it.
     let parts = document.sections.chunk_by(|_, next| {
         document
@@ -99,7 +105,7 @@ fn content(document: &Document) -> Markup {
                 }
             }
         }
-        (sidebar(&document.path))
+        (sidebar(manual, &document.path))
     }
 }
 
@@ -132,9 +138,10 @@ fn table_of_contents(document: &Document) -> Markup {
 }
 
 /// Links to the documents, grouped and ordered as on the index page.
-fn sidebar(here: &str) -> Markup {
+fn sidebar(manual: &Manual, here: &str) -> Markup {
     let current = |path: &str| (path == here).then_some("page");
-    let groups = Document::at(INDEX)
+    let groups = manual
+        .document(INDEX)
         .into_iter()
         .flat_map(|index| &index.sections);
 
@@ -142,7 +149,7 @@ fn sidebar(here: &str) -> Markup {
         @for group in groups.filter(|group| !group.links.is_empty()) {
             details open[group.links.iter().any(|link| current(link).is_some())] {
                 summary { (group.heading) }
-                @for document in group.links.iter().filter_map(|link| Document::at(link)) {
+                @for document in group.links.iter().filter_map(|link| manual.document(link)) {
                     a href=(document.path) aria-current=[current(&document.path)] {
                         (document.title)
                     }

@@ -1,7 +1,7 @@
 //! Finds the sections that contain all words of a query. The documents are too small to need an
 //! index.
 
-use super::document::{DOCUMENTS, Document, INDEX, Section};
+use crate::manual::{Document, INDEX, Manual, Section};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -42,14 +42,14 @@ pub fn form(query: &str) -> Markup {
     } }
 }
 
-pub fn results(query: &str) -> Markup {
+pub fn results(manual: &'static Manual, query: &str) -> Markup {
     let query = query.to_ascii_lowercase();
     let stems: Vec<&str> = query.split_whitespace().map(stem).collect();
     if stems.len() > MAX_WORDS {
         return html! { p { "Search for at most " (MAX_WORDS) " words." } };
     }
 
-    let hits = search(&stems);
+    let hits = search(manual, &stems);
     html! {
         @if hits.is_empty() {
             p {
@@ -84,7 +84,7 @@ pub struct SectionLink {
 }
 
 /// Links to the `limit` documents that match best, each at its best section.
-pub fn best_sections(query: &str, limit: usize) -> Vec<SectionLink> {
+pub fn best_sections(manual: &'static Manual, query: &str, limit: usize) -> Vec<SectionLink> {
     let query = query.to_ascii_lowercase();
     let stems: Vec<&str> = query.split_whitespace().take(MAX_WORDS).map(stem).collect();
 
@@ -94,16 +94,20 @@ pub fn best_sections(query: &str, limit: usize) -> Vec<SectionLink> {
         title: &hit.document.title,
     };
 
-    let mut hits = search(&stems);
+    let mut hits = search(manual, &stems);
     let mut documents = HashSet::new();
     hits.retain(|hit| documents.insert(&hit.document.path));
     hits.into_iter().take(limit).map(link).collect()
 }
 
 /// The sections that contain all stems, the best first.
-fn search(stems: &[&str]) -> Vec<SearchHit> {
+fn search(manual: &'static Manual, stems: &[&str]) -> Vec<SearchHit> {
     let mut hits = Vec::new();
-    for document in DOCUMENTS.iter().filter(|document| document.path != INDEX) {
+    for document in manual
+        .documents
+        .iter()
+        .filter(|document| document.path != INDEX)
+    {
         for section in &document.sections {
             if let Some(score) = score(document, section, stems) {
                 hits.push(SearchHit {

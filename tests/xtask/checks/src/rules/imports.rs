@@ -29,7 +29,7 @@ const LAYERS: [(&str, &str); 6] = [
     (
         "inspector",
         "app routes console alerts overview erasure report findings events push audit accounts \
-         sources problems event_log ui http state",
+         sources problems event_log ui http state manual",
     ),
     ("inspector/domain", "books push event_log store wording"),
     (

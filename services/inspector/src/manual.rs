@@ -1,27 +1,50 @@
-//! Reads the embedded documents into sections, which the pages, the sidebar and the search use.
+//! Reads the documents of the manual into sections, which the pages, the sidebar and the search use.
 
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
-use std::sync::LazyLock;
+use std::collections::BTreeMap;
 use url::Url;
 
-/// The path of each document and image below `docs`, and its contents.
-const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/documents.rs"));
 /// The path of the first page of the documentation.
-pub const INDEX: &str = "/help";
+pub(crate) const INDEX: &str = "/help";
 /// A reference page with more lines than this (about ten screens) has its sections collapsed.
 /// Guides stay open, because people read them through, and could miss a collapsed warning.
 const MAX_UNFOLDED_LINES: usize = 400;
 
-/// All Markdown documents, parsed on first use.
-pub static DOCUMENTS: LazyLock<Vec<Document>> = LazyLock::new(|| {
-    let markdown = FILES.iter().filter(|(name, _)| name.ends_with(".md"));
-    markdown
-        .map(|(name, bytes)| Document::parse(name, &String::from_utf8_lossy(bytes)))
-        .collect()
-});
+/// The contents of each document and image, by its path below `docs`.
+pub type Files = BTreeMap<String, &'static [u8]>;
+
+/// The manual, which the program hands to [`crate::app::build`].
+#[derive(derive_more::Debug)]
+pub struct Manual {
+    #[debug(skip)]
+    files: Files,
+    pub(crate) documents: Vec<Document>,
+}
+
+impl Manual {
+    /// Parses the Markdown documents among `files`.
+    pub fn parse(files: Files) -> Self {
+        let documents = files
+            .iter()
+            .filter(|(name, _)| name.ends_with(".md"))
+            .map(|(name, bytes)| Document::parse(name, &String::from_utf8_lossy(bytes), &files))
+            .collect();
+        Self { files, documents }
+    }
+
+    /// The document that is served at this path.
+    pub(crate) fn document(&self, path: &str) -> Option<&Document> {
+        self.documents.iter().find(|document| document.path == path)
+    }
+
+    /// The contents of a file, by its path below `docs`.
+    pub(crate) fn file(&self, name: &str) -> Option<&'static [u8]> {
+        self.files.get(name).copied()
+    }
+}
 
 #[derive(Debug)]
-pub struct Document {
+pub(crate) struct Document {
     pub path: String,
     pub title: String,
     /// The sections in order. The first one is the introduction below the title.
@@ -32,7 +55,7 @@ pub struct Document {
 
 /// A heading, and what follows it up to the next heading of any level.
 #[derive(Debug)]
-pub struct Section {
+pub(crate) struct Section {
     pub level: HeadingLevel,
     pub id: String,
     pub heading: String,
@@ -42,11 +65,6 @@ pub struct Section {
 }
 
 impl Document {
-    /// The document that is served at this path.
-    pub fn at(path: &str) -> Option<&'static Self> {
-        DOCUMENTS.iter().find(|document| document.path == path)
-    }
-
     pub fn link_to(&self, section: &Section) -> String {
         match section.level {
             HeadingLevel::H1 => self.path.clone(),
@@ -54,8 +72,8 @@ impl Document {
         }
     }
 
-    fn parse(name: &str, markdown: &str) -> Self {
-        let events = events(name, markdown);
+    fn parse(name: &str, markdown: &str, files: &Files) -> Self {
+        let events = events(name, markdown, files);
         let parts = events.chunk_by(|_, next| !matches!(next, Event::Start(Tag::Heading { .. })));
         let sections: Vec<Section> = parts.filter_map(Section::parse).collect();
         let title = sections
@@ -112,14 +130,6 @@ impl Section {
     }
 }
 
-/// The contents of an embedded file, by its path below `docs`.
-pub fn file(name: &str) -> Option<&'static [u8]> {
-    FILES
-        .iter()
-        .find(|(path, _)| *path == name)
-        .map(|(_, bytes)| *bytes)
-}
-
 /// The path at which a file is served.
 fn path_of(name: &str) -> String {
     if name == "README.md" {
@@ -130,13 +140,13 @@ fn path_of(name: &str) -> String {
 }
 
 /// Parses Markdown, and points its links and images at the inspector.
-fn events<'a>(name: &str, markdown: &'a str) -> Vec<Event<'a>> {
+fn events<'a>(name: &str, markdown: &'a str, files: &Files) -> Vec<Event<'a>> {
     let mut parser = Parser::new_ext(markdown, Options::ENABLE_TABLES);
     let mut events = Vec::new();
     while let Some(mut event) = parser.next() {
         match &mut event {
             Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
-                if let Some(to) = rewrite_link(name, dest_url) {
+                if let Some(to) = rewrite_link(name, dest_url, files) {
                     *dest_url = to.into();
                     events.push(event);
                 } else {
@@ -167,7 +177,7 @@ fn plain_text(events: &[Event<'_>]) -> String {
 }
 
 /// The id that GitHub gives a heading, which is what links in the documents use.
-pub fn anchor(heading: &str) -> String {
+pub(crate) fn anchor(heading: &str) -> String {
     heading
         .to_lowercase()
         .replace(' ', "-")
@@ -176,7 +186,7 @@ pub fn anchor(heading: &str) -> String {
 
 /// Converts a link in the document `from` into a path of the inspector. External links stay as they
 /// are. None if the link points to a file of the repository that is not served.
-fn rewrite_link(from: &str, link: &str) -> Option<String> {
+fn rewrite_link(from: &str, link: &str, files: &Files) -> Option<String> {
     let base = Url::parse(&format!("file:///docs/{from}")).ok()?;
     let target = base.join(link).ok()?;
     if target.scheme() != "file" {
@@ -184,8 +194,9 @@ fn rewrite_link(from: &str, link: &str) -> Option<String> {
     }
 
     let name = target.path().strip_prefix("/docs/")?;
-    // Only embedded files are served.
-    file(name)?;
+    if !files.contains_key(name) {
+        return None;
+    }
 
     let path = path_of(name);
     match target.fragment() {
