@@ -1,5 +1,6 @@
 //! Reads the documents of the manual into sections, which the pages, the sidebar and the search use.
 
+use maud::Html;
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 use std::collections::BTreeMap;
 use url::Url;
@@ -59,7 +60,7 @@ pub(crate) struct Section {
     pub level: HeadingLevel,
     pub id: String,
     pub heading: String,
-    pub html: String,
+    pub html: Html,
     pub text: String,
     pub links: Vec<String>,
 }
@@ -123,7 +124,7 @@ impl Section {
             level,
             id: anchor(&heading),
             heading,
-            html,
+            html: Html::from_already_escaped(html),
             text: plain_text(body),
             links: links.collect(),
         })

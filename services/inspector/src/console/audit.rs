@@ -11,7 +11,7 @@ use crate::ui::layout::page_with;
 use crate::ui::wording::{Tone, date_time, sign};
 use crate::ui::wording::{counted, duration};
 use hooks_inspector_api::audit::{AuditAction, AuditEvent, AuditOutcome};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use std::collections::HashMap;
 
@@ -78,7 +78,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, "Audit log", export, content))
 }
 
-fn filters(context: &RequestContext) -> Markup {
+fn filters(context: &RequestContext) -> Html {
     let has_filter = !context.query.with("cursor", None).is_empty();
     let outcomes = [("", "All"), ("done", "Done"), ("rejected", "Rejected")];
 
@@ -125,7 +125,7 @@ fn actor_label(actor: &str) -> String {
     }
 }
 
-fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
+fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Html {
     let rejected = event.outcome == AuditOutcome::Rejected;
     let lookup_name = |id: &str| names.get(&id.to_lowercase()).cloned();
     let actor = lookup_name(&event.actor).unwrap_or_else(|| actor_label(&event.actor));
@@ -253,7 +253,7 @@ fn erasure_phrase(event: &AuditEvent) -> String {
 
 /// The name of the action's target, linked to its page. Empty if the [`phrase`] is complete without
 /// a target, as in "changed their password".
-fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
+fn target(event: &AuditEvent, name: Option<&str>) -> Html {
     let id = event.target_id.as_str();
     let path = match event.target_type.as_str() {
         "subscription" => format!("/subscriptions/{id}"),

@@ -18,7 +18,7 @@ use crate::ui::links::{event_path, parse_event_number};
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_inspector_api::push::Subscription;
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of results of one kind, such as sources.
 const MAX_RESULTS: usize = 5;
@@ -33,7 +33,7 @@ struct JumpResult {
     text: String,
     path: String,
     /// A note at the end of the line, such as the name of a source or a keyboard shortcut.
-    remark: Markup,
+    remark: Html,
 }
 
 impl JumpResult {
@@ -104,7 +104,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Renders `text` with the first occurrence of `typed` in bold.
-fn emphasize(text: &str, typed: &str) -> Markup {
+fn emphasize(text: &str, typed: &str) -> Html {
     let Some(start) = text.to_ascii_lowercase().find(&typed.to_ascii_lowercase()) else {
         return html! { (text) };
     };

@@ -73,7 +73,7 @@ impl Response {
         Self::new(status, "application/json", body)
     }
 
-    pub fn html(status: u16, page: maud::Markup) -> Self {
+    pub fn html(status: u16, page: maud::Html) -> Self {
         Self::empty(status)
             .with_header("Content-Type", "text/html; charset=utf-8")
             .body(Body::Page(super::invisible::reveal(page.into_string())))

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use hooks_filter::{BodyContent, BodyFormat, Json, Node};
 use hooks_verify::mask::MASK;
 use hooks_verify::{Header, Locations};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use std::fmt::Write as _;
 
@@ -170,7 +170,7 @@ impl DisplayedBody {
     }
 
     /// The body in one of its views. A view that is not available is empty.
-    pub fn show(&self, view: BodyView, image_address: &str) -> Markup {
+    pub fn show(&self, view: BodyView, image_address: &str) -> Html {
         if self.text.as_deref() == Some("") && view != BodyView::Hex {
             return html! { p.quiet { "The body is empty." } };
         }
@@ -263,13 +263,13 @@ fn write_indented(out: &mut String, value: Node<'_>, depth: usize) {
     out.push(if value.is_object() { '}' } else { ']' });
 }
 
-fn json_block(json: &Json) -> Markup {
+fn json_block(json: &Json) -> Html {
     let mut indented = String::new();
     write_indented(&mut indented, json.root(), 0);
     text_block(&indented)
 }
 
-fn text_block(text: &str) -> Markup {
+fn text_block(text: &str) -> Html {
     let end = text.floor_char_boundary(MAX_TEXT_BYTES);
     html! {
         pre id="body" tabindex="0" { (long_text(&text[..end])) }
@@ -278,7 +278,7 @@ fn text_block(text: &str) -> Markup {
 }
 
 /// Renders text of any length. Long text is split into chunks, at line breaks where possible.
-pub fn long_text(text: &str) -> Markup {
+pub fn long_text(text: &str) -> Html {
     if text.len() <= CHUNK_BYTES {
         return html! { (text) };
     }
@@ -295,7 +295,7 @@ pub fn long_text(text: &str) -> Markup {
     html! { @for chunk in chunks { span.chunk { (chunk) } } }
 }
 
-fn form(fields: &[(String, String)]) -> Markup {
+fn form(fields: &[(String, String)]) -> Html {
     html! {
         div.scroll tabindex="0" { table.records id="body" {
             thead { tr { th { "Field" } th { "Value" } } }
@@ -309,7 +309,7 @@ fn form(fields: &[(String, String)]) -> Markup {
     }
 }
 
-fn hex(body: &[u8]) -> Markup {
+fn hex(body: &[u8]) -> Html {
     let beginning = &body[..body.len().min(MAX_HEX_BYTES)];
 
     let mut out = String::new();

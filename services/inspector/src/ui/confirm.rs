@@ -8,7 +8,7 @@ use super::layout::{csrf, full_page};
 use super::wording::to_the_second;
 use crate::http::{RequestContext, Response};
 use hooks_core::Timestamp;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use time::{Duration, OffsetDateTime};
 
 /// A form that asks before an action. It explains the consequence, lists details of what is
@@ -18,13 +18,13 @@ pub struct Confirmation {
     /// The heading, such as "Delete the source stripe?".
     pub question: String,
     /// One or two sentences that say what will happen.
-    pub consequence: Markup,
+    pub consequence: Html,
     /// Why the last submission was rejected, if it was.
-    pub error: Markup,
+    pub error: Html,
     /// Details of what the action affects, each as a label and a value.
-    pub facts: Vec<(&'static str, Markup)>,
+    pub facts: Vec<(&'static str, Html)>,
     /// The form's visible and hidden fields, with their hints.
-    pub fields: Markup,
+    pub fields: Html,
     /// Where the form is sent.
     pub action: String,
     /// Where "Back" leads on the page. In a dialog, "Back" closes the dialog instead.
@@ -33,7 +33,7 @@ pub struct Confirmation {
     pub button: Option<String>,
     /// A button for a secondary action. It comes after the main button in the markup, because Enter
     /// presses the first button.
-    pub second_button: Markup,
+    pub second_button: Html,
     /// Whether the action loses data. If so, the button is red, and "Back" has the initial focus.
     pub loses_data: bool,
 }
@@ -44,7 +44,7 @@ impl Confirmation {
         full_page(context, &self.question, main)
     }
 
-    fn form(&self, context: &RequestContext) -> Markup {
+    fn form(&self, context: &RequestContext) -> Html {
         let button_class = if self.loses_data { "danger" } else { "primary" };
 
         html! { form.confirm method="post" action=(self.action) {
@@ -66,7 +66,7 @@ impl Confirmation {
 
 /// A link to a page with a [`Confirmation`]. `text` gets the "…" that announces a question, and
 /// `class` is, for example, `button danger`.
-pub fn link(path: &str, text: impl Render, class: &str) -> Markup {
+pub fn link(path: &str, text: impl ToHtml, class: &str) -> Html {
     html! { a class=(class) href=(path) data-dialog { (text) "…" } }
 }
 

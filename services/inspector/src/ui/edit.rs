@@ -13,7 +13,7 @@ use super::form_errors::FormErrors;
 use crate::http::error::Error;
 use crate::http::form_state::Shown;
 use crate::http::{Pairs, RequestContext};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 
 /// How a form relates to the settings that it edits.
@@ -132,7 +132,7 @@ impl Edit {
 
     /// Renders the conflicts, and the hidden field that says what the form shows. Once the user has
     /// seen a conflict, saving again replaces the other value.
-    pub fn fields(&self, context: &RequestContext) -> Markup {
+    pub fn fields(&self, context: &RequestContext) -> Html {
         html! {
             input type="hidden" name=(Shown::FIELD) value=(self.stored.sealed(context));
             @if !self.conflicts.is_empty() {
@@ -153,7 +153,7 @@ impl Edit {
 }
 
 impl Conflict {
-    fn row(&self) -> Markup {
+    fn row(&self) -> Html {
         let value = |text: &str| {
             html! { @if text.is_empty() { span.quiet { "Not set" } } @else { samp { (text) } } }
         };

@@ -6,7 +6,7 @@ use super::layout::csrf;
 use super::wording::prose;
 use crate::http::RequestContext;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use time::macros::format_description;
 
@@ -16,7 +16,7 @@ pub const MAX_NAME_LENGTH: usize = 200;
 pub const MAX_URL_LENGTH: usize = 2048;
 
 /// A field with fixed choices.
-pub fn choice(name: &str, label: &str, options: &[(&str, &str)], chosen: Option<&str>) -> Markup {
+pub fn choice(name: &str, label: &str, options: &[(&str, &str)], chosen: Option<&str>) -> Html {
     html! { label { (label) select name=(name) {
         @for (value, text) in options {
             option value=(value) selected[chosen.unwrap_or_default() == *value] { (text) }
@@ -62,7 +62,7 @@ enum Secrecy {
 #[derive(Default)]
 struct Content {
     text: Option<String>,
-    remark: Markup,
+    remark: Html,
 }
 
 impl Content {
@@ -175,7 +175,7 @@ impl<'a> Field<'a> {
     }
 
     /// Renders a field for one line.
-    pub fn input(&self, errors: &FormErrors) -> Markup {
+    pub fn input(&self, errors: &FormErrors) -> Html {
         let is_invalid = errors.has(self.name);
         let Content { text, remark } = self.content(errors);
         let control = html! {
@@ -192,7 +192,7 @@ impl<'a> Field<'a> {
     }
 
     /// Renders a field for several lines.
-    pub fn textarea(&self, rows: u8, errors: &FormErrors) -> Markup {
+    pub fn textarea(&self, rows: u8, errors: &FormErrors) -> Html {
         let is_invalid = errors.has(self.name);
         let Content { text, remark } = self.content(errors);
         let control = html! {
@@ -211,7 +211,7 @@ impl<'a> Field<'a> {
     }
 
     /// Renders a list of choices. Each has a value and a text.
-    pub fn select(&self, options: &[(&str, &str)], errors: &FormErrors) -> Markup {
+    pub fn select(&self, options: &[(&str, &str)], errors: &FormErrors) -> Html {
         let is_invalid = errors.has(self.name);
         let is_offered = |sent: &&str| options.iter().any(|(value, _)| value == sent);
         let chosen = errors.sent(self.name).filter(is_offered).or(self.value);
@@ -228,7 +228,7 @@ impl<'a> Field<'a> {
     }
 
     /// Renders a single checkbox. If it is checked, it sends its value, which defaults to `true`.
-    pub fn checkbox(&self, checked: bool, errors: &FormErrors) -> Markup {
+    pub fn checkbox(&self, checked: bool, errors: &FormErrors) -> Html {
         let is_invalid = errors.has(self.name);
         let value = self.value.unwrap_or("true");
         let checked = errors.is_chosen(self.name, value, checked);
@@ -245,7 +245,7 @@ impl<'a> Field<'a> {
     }
 
     /// Renders a group of radio buttons. Each has a value, a label and a hint.
-    pub fn radios(&self, options: &[(&str, &str, &str)], errors: &FormErrors) -> Markup {
+    pub fn radios(&self, options: &[(&str, &str, &str)], errors: &FormErrors) -> Html {
         let choices = html! { @for (value, label, hint) in options {
             @let checked = errors.is_chosen(self.name, value, self.value == Some(*value));
             (check("radio", self.name, value, label, hint, checked))
@@ -254,7 +254,7 @@ impl<'a> Field<'a> {
     }
 
     /// Renders a group of other choices; see [`check`] and [`FormErrors::is_chosen`].
-    pub fn group(&self, errors: &FormErrors, choices: Markup) -> Markup {
+    pub fn group(&self, errors: &FormErrors, choices: Html) -> Html {
         let is_invalid = errors.has(self.name);
         html! {
             fieldset aria-describedby=[is_invalid.then(|| error_id(self.name))]
@@ -298,7 +298,7 @@ impl<'a> Field<'a> {
     }
 
     /// Puts the label, the errors and the hint around a control.
-    fn around(&self, control: Markup, errors: &FormErrors) -> Markup {
+    fn around(&self, control: Html, errors: &FormErrors) -> Html {
         html! { div.field {
             label for=(self.id) { (self.label) }
             (control)
@@ -307,7 +307,7 @@ impl<'a> Field<'a> {
         } }
     }
 
-    fn error(&self, errors: &FormErrors) -> Markup {
+    fn error(&self, errors: &FormErrors) -> Html {
         errors.take(self.name, self.label).unwrap_or_default()
     }
 
@@ -334,19 +334,12 @@ impl<'a> Field<'a> {
 
 /// A hidden field to put before checkboxes. Browsers send nothing for a box that isn't checked, so
 /// without it, clearing a box would look like leaving it out of the form.
-pub fn always_sent(name: &str) -> Markup {
+pub fn always_sent(name: &str) -> Html {
     html! { input type="hidden" name=(name) value=""; }
 }
 
 /// A checkbox or radio button of a [`Field::group`], with a hint beside its label.
-pub fn check(
-    kind: &str,
-    name: &str,
-    value: &str,
-    label: &str,
-    hint: &str,
-    checked: bool,
-) -> Markup {
+pub fn check(kind: &str, name: &str, value: &str, label: &str, hint: &str, checked: bool) -> Html {
     html! { label.check {
         input type=(kind) name=(name) value=(value) checked[checked];
         span { (label) @if !hint.is_empty() { " " small { (hint) } } }
@@ -354,7 +347,7 @@ pub fn check(
 }
 
 /// A text field for filtering a list. It shows the current value of its query parameter.
-pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) -> Markup {
+pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) -> Html {
     let value = context.query.get(name).unwrap_or_default();
     html! { label {
         (label)
@@ -364,7 +357,7 @@ pub fn text(context: &RequestContext, name: &str, label: &str, example: &str) ->
 
 /// A field for filtering a list by time, in UTC. The page's JavaScript changes that to the
 /// reader's time zone. Its page must call `typed_times::redirect`.
-pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Markup {
+pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Html {
     let format = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
     let parameter = context.query.get(name).unwrap_or_default();
     let value = hooks_core::timing::timestamp::parse(parameter)
@@ -380,14 +373,14 @@ pub fn timestamp_field(context: &RequestContext, name: &str, label: &str) -> Mar
 }
 
 /// A button that sends a form without asking for confirmation.
-pub fn button(context: &RequestContext, action: &str, text: &str, class: &str) -> Markup {
+pub fn button(context: &RequestContext, action: &str, text: &str, class: &str) -> Html {
     html! { form.inline method="post" action=(action) {
         (csrf(&context.caller)) button class=(class) { (text) }
     } }
 }
 
 /// A button that copies the text of an element to the clipboard. It is hidden without JavaScript.
-pub fn copy_icon(id: &str, label: &str) -> Markup {
+pub fn copy_icon(id: &str, label: &str) -> Html {
     html! {
         button.plain.square type="button" data-copy=(id) aria-label=(label) title=(label) hidden {
             (icon("copy"))
@@ -396,12 +389,12 @@ pub fn copy_icon(id: &str, label: &str) -> Markup {
 }
 
 /// Text that users paste elsewhere, with a button that copies it.
-pub fn copyable(id: &str, text: &str) -> Markup {
+pub fn copyable(id: &str, text: &str) -> Html {
     html! { span.copy { code id=(id) { (text) } (copy_icon(id, "Copy")) } }
 }
 
 /// The links below a list: to the newest rows unless the page shows them, and to older ones.
-pub fn paging(context: &RequestContext, next: Option<&str>) -> Markup {
+pub fn paging(context: &RequestContext, next: Option<&str>) -> Html {
     let query = context.query.with("cursor", None);
     let first = if query.is_empty() {
         context.incoming.path.clone()

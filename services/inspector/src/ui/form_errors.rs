@@ -9,7 +9,7 @@ use crate::http::error::Error;
 use crate::http::form_seal::FormSeal;
 use crate::http::{Pairs, RequestContext, Response};
 use hooks_core::FieldError;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cell::RefCell;
 
 /// A message that starts with one of these verbs forms a sentence with the field's label, as in
@@ -29,7 +29,7 @@ pub fn form_again(error: Error, page: impl FnOnce(&Error) -> Response) -> Result
 #[derive(Default, derive_more::Debug)]
 pub struct FormErrors {
     /// The error as a whole, which is shown if no field takes a part of it.
-    note: Option<Markup>,
+    note: Option<Html>,
     /// The errors that no field has taken yet.
     remaining: RefCell<Vec<FieldError>>,
     /// The labels of the fields that have taken an error.
@@ -84,7 +84,7 @@ impl FormErrors {
 
     /// Renders a hidden field that keeps the `typed` text of a field which shows only `masked`.
     /// None if the text can't be kept.
-    pub fn keep(&self, name: &str, masked: &str, typed: &str) -> Option<Markup> {
+    pub fn keep(&self, name: &str, masked: &str, typed: &str) -> Option<Html> {
         let (name, value) = self.seal.keep(name, masked, typed)?;
         Some(html! { input type="hidden" name=(name) value=(value); })
     }
@@ -112,7 +112,7 @@ impl FormErrors {
     }
 
     /// Takes the errors of a field, and returns them as an element with the id [`error_id`].
-    pub fn take(&self, name: &str, label: &str) -> Option<Markup> {
+    pub fn take(&self, name: &str, label: &str) -> Option<Html> {
         let mut messages = Vec::new();
         for error in self.remaining.take() {
             match within(&error, name) {
@@ -137,7 +137,7 @@ impl FormErrors {
     }
 
     /// Puts the errors that no field has taken above the form, and lists the invalid fields.
-    pub fn render_above(&self, form: Markup) -> Markup {
+    pub fn render_above(&self, form: Html) -> Html {
         let Some(note) = &self.note else {
             return form;
         };
@@ -174,7 +174,7 @@ fn within(error: &FieldError, name: &str) -> Option<FieldError> {
 }
 
 /// The message as a sentence that starts with the label.
-fn with_label(label: &str, message: &str) -> Markup {
+fn with_label(label: &str, message: &str) -> Html {
     let continues_label = VERBS.iter().any(|verb| message.starts_with(verb));
     html! {
         (label)
@@ -198,8 +198,9 @@ mod tests {
         let errors = FormErrors::without_input(Some(&error));
 
         let field = Field::new("rate", "Rate (per second)").input(&errors);
-        assert!(field.0.contains("Rate must be a number."));
-        assert!(!field.0.contains("is unknown"));
+        let html = field.clone().into_string();
+        assert!(html.contains("Rate must be a number."));
+        assert!(!html.contains("is unknown"));
 
         let page = errors.render_above(field).into_string();
         assert_eq!(page.matches("must be a number").count(), 1);

@@ -9,7 +9,7 @@ use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{IncomingRequest, RequestContext, Response};
 use hooks_inspector_api::ErrorCode;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 const TABS: [(&str, &str); 4] = [
     ("/", "Overview"),
@@ -39,7 +39,7 @@ fn current_tab(current_path: &str) -> &str {
     }
 }
 
-fn document(title: &str, body: Markup) -> Markup {
+fn document(title: &str, body: Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -58,17 +58,12 @@ fn document(title: &str, body: Markup) -> Markup {
 }
 
 /// A page for signed-in users.
-pub fn page(context: &RequestContext, title: &str, content: Markup) -> Response {
+pub fn page(context: &RequestContext, title: &str, content: Html) -> Response {
     page_with(context, title, html! {}, content)
 }
 
 /// A page with links or buttons beside its title.
-pub fn page_with(
-    context: &RequestContext,
-    title: &str,
-    actions: Markup,
-    content: Markup,
-) -> Response {
+pub fn page_with(context: &RequestContext, title: &str, actions: Html, content: Html) -> Response {
     let inside = html! { (title_row(title, actions)) (notice(context)) (content) };
     let page = with_navigation(&context.caller, &context.incoming.path, title, inside);
     Response::html(200, page)
@@ -80,7 +75,7 @@ pub fn detail(
     context: &RequestContext,
     list: (&str, &str),
     title: &str,
-    content: Markup,
+    content: Html,
 ) -> Response {
     detail_with(context, list, title, html! {}, content)
 }
@@ -90,8 +85,8 @@ pub fn detail_with(
     context: &RequestContext,
     list: (&str, &str),
     title: &str,
-    actions: Markup,
-    content: Markup,
+    actions: Html,
+    content: Html,
 ) -> Response {
     let inside = html! { (crumb(list)) (title_row(title, actions)) (notice(context)) (content) };
 
@@ -101,22 +96,22 @@ pub fn detail_with(
 }
 
 /// The link above a title that leads back to a list, which is given by its name and its path.
-pub fn crumb((name, path): (&str, &str)) -> Markup {
+pub fn crumb((name, path): (&str, &str)) -> Html {
     html! { nav.crumbs aria-label="Back" { a href=(path) { (styled_icon("left", "small")) (name) } } }
 }
 
 /// A page with its own `main` element, such as one that fills the window instead of scrolling.
-pub fn full_page(context: &RequestContext, title: &str, main: Markup) -> Response {
+pub fn full_page(context: &RequestContext, title: &str, main: Html) -> Response {
     let body = html! { (top_bar(&context.caller, &context.incoming.path)) (main) };
     Response::html(200, document(title, body))
 }
 
 /// A title with links or buttons beside it.
-pub fn title_row(title: &str, actions: Markup) -> Markup {
+pub fn title_row(title: &str, actions: Html) -> Html {
     html! { div.head { h1 { (title) } div.buttons { (actions) } } }
 }
 
-fn brand() -> Markup {
+fn brand() -> Html {
     html! { img src=(assets::icon_path()) alt="" width="22" height="22"; "hooks" }
 }
 
@@ -124,7 +119,7 @@ fn is_in_settings(current_path: &str) -> bool {
     SETTINGS.iter().any(|(path, _)| is_at(path, current_path))
 }
 
-fn with_navigation(caller: &Caller, current_path: &str, title: &str, inside: Markup) -> Markup {
+fn with_navigation(caller: &Caller, current_path: &str, title: &str, inside: Html) -> Html {
     let settings_tabs = SETTINGS.map(|(path, name)| (path, name, is_at(path, current_path)));
 
     let body = html! {
@@ -139,7 +134,7 @@ fn with_navigation(caller: &Caller, current_path: &str, title: &str, inside: Mar
     document(title, body)
 }
 
-fn top_bar(caller: &Caller, current_path: &str) -> Markup {
+fn top_bar(caller: &Caller, current_path: &str) -> Html {
     html! {
         header.top {
             a.brand href="/" { (brand()) }
@@ -156,7 +151,7 @@ fn top_bar(caller: &Caller, current_path: &str) -> Markup {
 }
 
 /// The command palette ("Jump to…"). `palette.js` adds the results.
-fn palette() -> Markup {
+fn palette() -> Html {
     html! { dialog.palette id="palette" popover aria-label="Jump to" {
         form action="/jump" {
             (icon("search"))
@@ -171,7 +166,7 @@ fn palette() -> Markup {
     } }
 }
 
-fn main_menu(current_path: &str) -> Markup {
+fn main_menu(current_path: &str) -> Html {
     html! { nav.main aria-label="Main" {
         @for (path, name) in TABS {
             @let is_current = is_at(path, current_tab(current_path));
@@ -180,7 +175,7 @@ fn main_menu(current_path: &str) -> Markup {
     } }
 }
 
-fn side_links(caller: &Caller, current_path: &str) -> Markup {
+fn side_links(caller: &Caller, current_path: &str) -> Html {
     let (settings_path, _) = SETTINGS[0];
 
     html! {
@@ -194,7 +189,7 @@ fn side_links(caller: &Caller, current_path: &str) -> Markup {
 }
 
 /// The menu behind the user's initial. It repeats the side links, which a phone has no room for.
-fn account_menu(caller: &Caller, current_path: &str) -> Markup {
+fn account_menu(caller: &Caller, current_path: &str) -> Html {
     let (Some(user), Some(_)) = (&caller.user, &caller.browser) else {
         return html! {};
     };
@@ -213,7 +208,7 @@ fn account_menu(caller: &Caller, current_path: &str) -> Markup {
 
 /// Links between parts of a page or between views of a list: path, name, and whether it is the
 /// current one.
-pub fn tabs<'a>(label: &str, links: impl IntoIterator<Item = (&'a str, &'a str, bool)>) -> Markup {
+pub fn tabs<'a>(label: &str, links: impl IntoIterator<Item = (&'a str, &'a str, bool)>) -> Html {
     html! { nav.tabs aria-label=(label) {
         @for (path, name, current) in links {
             a href=(path) aria-current=[current.then_some("page")] { (name) }
@@ -222,12 +217,12 @@ pub fn tabs<'a>(label: &str, links: impl IntoIterator<Item = (&'a str, &'a str, 
 }
 
 /// One line of a `ul.status-lines`: a status in words, and what the reader can do about it.
-pub fn status_line(tone: Tone, words: Markup, actions: Markup) -> Markup {
+pub fn status_line(tone: Tone, words: Html, actions: Html) -> Html {
     html! { li { (sign(tone)) div { (words) } div.buttons { (actions) } } }
 }
 
 /// A page for visitors who are not signed in.
-pub fn anonymous_page(status: u16, title: &str, content: Markup) -> Response {
+pub fn anonymous_page(status: u16, title: &str, content: Html) -> Response {
     let body =
         html! { main.page.narrow id="main" { p.brand { (brand()) } h1 { (title) } (content) } };
     Response::html(status, document(title, body))
@@ -275,12 +270,12 @@ fn error_title(error: &Error) -> &'static str {
 }
 
 /// Says why a request failed, above the form that was sent.
-pub fn error_note(error: &Error) -> Markup {
+pub fn error_note(error: &Error) -> Html {
     html! { p.note.bad role="alert" { (sentence(&error.to_string())) } }
 }
 
 /// The warnings about a change that was saved.
-pub fn saved_warnings(warnings: &[String]) -> Markup {
+pub fn saved_warnings(warnings: &[String]) -> Html {
     html! {
         @for warning in warnings {
             p.note.wait role="alert" { "Saved, but check this: " (prose(warning)) }
@@ -289,7 +284,7 @@ pub fn saved_warnings(warnings: &[String]) -> Markup {
 }
 
 /// Gives a message a capital first letter and a full stop, and renders it with [`prose`].
-pub fn sentence(text: &str) -> Markup {
+pub fn sentence(text: &str) -> Html {
     let mut out = sentence_case(text);
     if !out.ends_with(['.', '!', '?']) {
         out.push('.');
@@ -298,7 +293,7 @@ pub fn sentence(text: &str) -> Markup {
 }
 
 /// The hidden field that every form of a signed-in user has.
-pub fn csrf(caller: &Caller) -> Markup {
+pub fn csrf(caller: &Caller) -> Html {
     html! { input type="hidden" name="csrf_token" value=(csrf_token(caller)); }
 }
 
@@ -310,7 +305,7 @@ fn csrf_token(caller: &Caller) -> &str {
 
 /// The message that reports the action that led to this page, such as "Saved." The query parameter
 /// `done` names the action.
-pub fn notice(context: &RequestContext) -> Markup {
+pub fn notice(context: &RequestContext) -> Html {
     let Some(done) = context.query.get("done") else {
         return html! {};
     };

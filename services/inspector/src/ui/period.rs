@@ -2,7 +2,7 @@
 
 use crate::http::RequestContext;
 use hooks_inspector_api::overview::Period;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::Duration;
 
 pub fn length(period: Period) -> Duration {
@@ -24,7 +24,7 @@ pub fn chosen(context: &RequestContext, default: Period) -> Period {
 
 /// Links to the page at `path` for each period. `rest` is appended to each URL, and can be a
 /// `#fragment` or further parameters that start with `&`.
-pub fn links(path: &str, rest: &str, current: Period) -> Markup {
+pub fn links(path: &str, rest: &str, current: Period) -> Html {
     let names = [
         (Period::Hour, "1 hour"),
         (Period::Day, "24 hours"),

@@ -8,7 +8,7 @@ use super::list_address::ListAddress;
 use super::wording::{duration, grouped};
 use hooks_core::Timestamp;
 use hooks_inspector_api::overview::Point;
-use maud::{Markup, PreEscaped, Render, html};
+use maud::{Html, Output, ToHtml, html};
 use std::fmt::Write as _;
 use std::ops::Range;
 use time::macros::format_description;
@@ -179,7 +179,7 @@ impl Axis {
     }
 
     /// Renders a time of this axis. The page's JavaScript shows it in the reader's time zone.
-    fn time(self, at: OffsetDateTime) -> Markup {
+    fn time(self, at: OffsetDateTime) -> Html {
         let needs_date = self.to - self.from > Duration::hours(25);
         let kind = if needs_date { "day" } else { "clock" };
         let format = if needs_date {
@@ -217,7 +217,7 @@ impl Axis {
 
     /// Renders the ticks with their labels. The page's JavaScript moves them to the times that are
     /// round in the reader's time zone.
-    pub fn ticks(self) -> Markup {
+    pub fn ticks(self) -> Html {
         let distance = self.tick_distance();
         let format = if distance == Duration::DAY {
             format_description!("[month]-[day]")
@@ -240,7 +240,7 @@ impl Axis {
     }
 
     /// Renders a slot, which shows its values on hover and focus.
-    fn slot(self, period: &Range<OffsetDateTime>, link: &str, values: &str) -> Markup {
+    fn slot(self, period: &Range<OffsetDateTime>, link: &str, values: &str) -> Html {
         html! { a href=(link) { span {
             (self.time(period.start)) " – " (self.time(period.end)) " " b { (values) }
         } } }
@@ -344,7 +344,7 @@ fn value_range(points: &[Point], unit: Unit) -> Option<String> {
 }
 
 /// The placeholder for a slot that has nothing to show.
-fn empty_slot() -> Markup {
+fn empty_slot() -> Html {
     html! { i {} }
 }
 
@@ -422,7 +422,7 @@ pub struct Bar {
 }
 
 /// Renders all slots of an axis. Those without a bar or a description stay empty.
-fn bar_slots(bars: &[Bar], axis: Axis, describe: fn(Attempts) -> Option<String>) -> Vec<Markup> {
+fn bar_slots(bars: &[Bar], axis: Axis, describe: fn(Attempts) -> Option<String>) -> Vec<Html> {
     let mut slots = Vec::new();
     for period in axis.periods() {
         let bar = bars.iter().find(|bar| bar.starts_at == period.start);
@@ -493,7 +493,7 @@ pub fn response_times(bars: &[Bar], axis: Axis) -> Plot {
 }
 
 /// Draws stacked bars, as one path for each result.
-fn draw_bars(bars: &[Bar], axis: Axis, top: f64, min_height: f64) -> Markup {
+fn draw_bars(bars: &[Bar], axis: Axis, top: f64, min_height: f64) -> Html {
     let slot_width = WIDTH / f64::from(axis.slots);
     let width = slot_width * BAR_WIDTH;
 
@@ -560,24 +560,24 @@ struct Figure<'a> {
     /// Describes the plot for screen readers.
     description: String,
     /// The visible counterpart of `description`.
-    legend: Markup,
+    legend: Html,
     unit: Unit,
     /// The value at the top of the vertical axis.
     top: f64,
     axis: Axis,
     /// The lines or bars.
-    shapes: Markup,
-    slots: Vec<Markup>,
+    shapes: Html,
+    slots: Vec<Html>,
 }
 
 /// A picture with its caption.
 #[derive(Debug)]
 pub struct Plot {
-    title: Markup,
+    title: Html,
     /// The number that sums up the plot, which is shown in large type.
     headline: Option<String>,
-    legend: Markup,
-    picture: Markup,
+    legend: Html,
+    picture: Html,
 }
 
 impl Plot {
@@ -598,15 +598,15 @@ impl Plot {
     }
 }
 
-impl Render for Plot {
-    fn render(&self) -> Markup {
-        html! { figure.chart {
+impl ToHtml for Plot {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html! { figure.chart {
             figcaption {
                 strong { (self.title) } " "
                 p { @if let Some(number) = &self.headline { b { (number) } " " } (self.legend) }
             }
             (self.picture)
-        } }
+        } });
     }
 }
 
@@ -633,7 +633,7 @@ fn frame(figure: Figure<'_>) -> Plot {
         svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img"
             aria-label=(format!("{name}: {description}"))
         {
-            (PreEscaped(grid)) (shapes)
+            (Html::from_already_escaped(grid)) (shapes)
         }
         div.slots { @for slot in slots { (slot) } }
         div.x aria-hidden="true" { (axis.ticks()) }
@@ -656,7 +656,7 @@ fn empty_plot(name: &str, message: &str) -> Plot {
 }
 
 /// A line without labels, small enough for a row of a list.
-pub fn spark_line(points: &[Point], span: SampledSpan) -> Markup {
+pub fn spark_line(points: &[Point], span: SampledSpan) -> Html {
     if points.is_empty() {
         return empty_spark();
     }
@@ -667,7 +667,7 @@ pub fn spark_line(points: &[Point], span: SampledSpan) -> Markup {
 }
 
 /// Attempts as bars without labels, small enough for a row of a list. Each bar stands for two slots.
-pub fn spark_bars(bars: &[Bar], axis: Axis) -> Markup {
+pub fn spark_bars(bars: &[Bar], axis: Axis) -> Html {
     if Attempts::total(bars).count() == 0 {
         return empty_spark();
     }
@@ -694,11 +694,11 @@ pub fn spark_bars(bars: &[Bar], axis: Axis) -> Markup {
     spark(draw_bars(&pairs, pair_axis, top, MIN_SPARK_PART_HEIGHT))
 }
 
-fn empty_spark() -> Markup {
+fn empty_spark() -> Html {
     html! { i.spark {} }
 }
 
-fn spark(shapes: Markup) -> Markup {
+fn spark(shapes: Html) -> Html {
     html! {
         svg.spark viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none"
             aria-hidden="true"
@@ -760,7 +760,7 @@ mod tests {
         });
 
         let svg = line("Rate", &points, Unit::Number, span)
-            .render()
+            .to_html()
             .into_string();
 
         let path = svg
@@ -795,7 +795,7 @@ mod tests {
                 span,
                 &ListAddress::default(),
             )
-            .render()
+            .to_html()
             .into_string();
             assert!(svg.contains("No data yet."), "{svg}");
         }
@@ -816,7 +816,7 @@ mod tests {
             span,
             &ListAddress::default(),
         )
-        .render()
+        .to_html()
         .into_string()
     }
 

@@ -5,17 +5,17 @@ use super::fields::copy_icon;
 use super::icons::icon;
 use super::layout::full_page;
 use crate::http::{RequestContext, Response};
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 /// A page with two columns.
 #[derive(Debug)]
 pub struct TaskPage<'a> {
     pub title: &'a str,
     /// The left column, which begins with the heading.
-    pub work: Markup,
+    pub work: Html,
     /// The label of the right column, for screen readers.
     pub effect_label: &'a str,
-    pub effect: Markup,
+    pub effect: Html,
 }
 
 impl TaskPage<'_> {
@@ -29,25 +29,25 @@ impl TaskPage<'_> {
 }
 
 /// The title of a task, and a sentence that says what it is for.
-pub fn heading(title: &str, lead: impl Render) -> Markup {
+pub fn heading(title: &str, lead: impl ToHtml) -> Html {
     html! { header { h1 { (title) } p { (lead) } } }
 }
 
 /// A labelled part of the right column.
-pub fn section(label: &str, content: Markup) -> Markup {
+pub fn section(label: &str, content: Html) -> Html {
     html! { section { h2.label { (label) } (content) } }
 }
 
 /// The button that sends a form to `action` for a new preview. If JavaScript is on, it is hidden,
 /// and every change of the form updates the element with the id `preview`.
-pub fn preview_button(action: &str) -> Markup {
+pub fn preview_button(action: &str) -> Html {
     html! {
         button.large.unscripted formaction=(action) formnovalidate data-previews { "Update preview" }
     }
 }
 
 /// A command for a shell, with a button that copies it.
-pub fn command(id: &str, text: &str) -> Markup {
+pub fn command(id: &str, text: &str) -> Html {
     html! { div.command.shell { pre id=(id) { (text) } (copy_icon(id, "Copy the command")) } }
 }
 
@@ -56,11 +56,11 @@ pub fn command(id: &str, text: &str) -> Markup {
 pub struct TaskStep {
     pub title: String,
     pub is_done: bool,
-    pub content: Markup,
+    pub content: Html,
 }
 
 /// Renders steps in their order. The first that isn't done is the current one.
-pub fn steps(steps: &[TaskStep]) -> Markup {
+pub fn steps(steps: &[TaskStep]) -> Html {
     let current = steps.iter().position(|step| !step.is_done);
 
     html! { ol.steps { @for (index, step) in steps.iter().enumerate() {
@@ -84,17 +84,17 @@ pub struct FlowEnd<'a> {
     pub is_connected: bool,
 }
 
-impl Render for FlowEnd<'_> {
-    fn render(&self) -> Markup {
-        html! { div {
+impl ToHtml for FlowEnd<'_> {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html! { div {
             span.node.on[self.is_connected] { (icon(self.icon)) }
             b.cut { (self.name) } " " span.hint { (self.state) }
-        } }
+        } });
     }
 }
 
 /// Draws the path of a webhook: from its sender through the relay to its receiver.
-pub fn flow(sender: FlowEnd<'_>, relay_state: &str, receiver: FlowEnd<'_>) -> Markup {
+pub fn flow(sender: FlowEnd<'_>, relay_state: &str, receiver: FlowEnd<'_>) -> Html {
     html! { div.flow {
         (sender)
         hr.on[sender.is_connected];

@@ -4,7 +4,7 @@ use super::icons::styled_icon;
 use hooks_core::Timestamp;
 pub use hooks_inspector_api::quantity::{size, took};
 pub use hooks_inspector_domain::wording::*;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use serde_json::Value;
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
@@ -59,7 +59,7 @@ pub fn age_text(at: OffsetDateTime, now: OffsetDateTime) -> String {
 }
 
 /// Renders a time such as `10 min ago` or `in 90 s`, with the exact time as its tooltip.
-pub fn time_ago(at: impl Into<OffsetDateTime>) -> Markup {
+pub fn time_ago(at: impl Into<OffsetDateTime>) -> Html {
     let at = at.into();
     let exact = format!("{} UTC", to_the_second(at));
     html! {
@@ -71,7 +71,7 @@ pub fn time_ago(at: impl Into<OffsetDateTime>) -> Markup {
 
 /// Renders when something is due, such as `in 90 s` or `now`. Unlike [`time_ago`], it never turns
 /// into an age.
-pub fn time_until(at: OffsetDateTime) -> Markup {
+pub fn time_until(at: OffsetDateTime) -> Html {
     let now = OffsetDateTime::now_utc();
     let is_due = (at - now).whole_seconds() < JUST_NOW_SECONDS;
 
@@ -82,21 +82,21 @@ pub fn time_until(at: OffsetDateTime) -> Markup {
 
 /// Renders the exact time. The page's JavaScript shows it in the reader's time zone, and keeps UTC
 /// as the tooltip.
-pub fn date_time(at: impl Into<OffsetDateTime>) -> Markup {
+pub fn date_time(at: impl Into<OffsetDateTime>) -> Html {
     let at = at.into();
     let text = format!("{} UTC", to_the_second(at));
     html! { time datetime=(Timestamp(at)) title=(text) data-local="date" { (text) } }
 }
 
 /// Like [`date_time`], but the page's JavaScript replaces today's date with `Today`.
-pub fn recent_time(at: OffsetDateTime) -> Markup {
+pub fn recent_time(at: OffsetDateTime) -> Html {
     let text = format!("{} UTC", to_the_second(at));
     html! { time datetime=(Timestamp(at)) title=(text) data-local="recent" { (text) } }
 }
 
 /// The time of day, with the date unless it is today. The page's JavaScript shows it in the
 /// reader's time zone.
-pub fn short_time(at: OffsetDateTime) -> Markup {
+pub fn short_time(at: OffsetDateTime) -> Html {
     let format = if at.date() == OffsetDateTime::now_utc().date() {
         format_description!("[hour]:[minute]:[second]")
     } else {
@@ -111,13 +111,13 @@ pub fn short_time(at: OffsetDateTime) -> Markup {
 }
 
 /// The exact time, and how long ago it is.
-pub fn date_and_age(at: impl Into<OffsetDateTime>) -> Markup {
+pub fn date_and_age(at: impl Into<OffsetDateTime>) -> Html {
     let at = at.into();
     html! { (date_time(at)) " " span.quiet { "(" (time_ago(at)) ")" } }
 }
 
 /// [`time_ago`], or other words if there is no time.
-pub fn time_ago_or(at: Option<impl Into<OffsetDateTime>>, otherwise: &str) -> Markup {
+pub fn time_ago_or(at: Option<impl Into<OffsetDateTime>>, otherwise: &str) -> Html {
     match at {
         Some(at) => time_ago(at),
         None => html! { span.quiet { (otherwise) } },
@@ -125,7 +125,7 @@ pub fn time_ago_or(at: Option<impl Into<OffsetDateTime>>, otherwise: &str) -> Ma
 }
 
 /// [`date_and_age`], or other words if there is no time.
-pub fn date_and_age_or(at: Option<impl Into<OffsetDateTime>>, otherwise: &str) -> Markup {
+pub fn date_and_age_or(at: Option<impl Into<OffsetDateTime>>, otherwise: &str) -> Html {
     match at {
         Some(at) => date_and_age(at),
         None => html! { span.quiet { (otherwise) } },
@@ -171,12 +171,12 @@ impl Tone {
 }
 
 /// The icon of a tone, in its colour. Screen readers skip it, so it needs text beside it.
-pub fn sign(tone: Tone) -> Markup {
+pub fn sign(tone: Tone) -> Html {
     styled_icon(tone.icon(), &format!("sign {}", tone.class()))
 }
 
 /// Renders a status as its tone's icon, followed by its words.
-pub fn status(tone: Tone, words: impl Render) -> Markup {
+pub fn status(tone: Tone, words: impl ToHtml) -> Html {
     html! { span.state { (sign(tone)) " " (words) } }
 }
 
@@ -197,7 +197,7 @@ pub fn sentence_case(text: &str) -> String {
 
 /// Renders text in which backticks mark code, as in messages for the terminal. An unmatched
 /// backtick stays as it is.
-pub fn prose(text: &str) -> Markup {
+pub fn prose(text: &str) -> Html {
     let parts: Vec<&str> = text.split('`').collect();
     html! { @for (index, part) in parts.iter().enumerate() {
         @if index % 2 == 0 { (part) }

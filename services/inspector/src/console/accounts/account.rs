@@ -15,7 +15,7 @@ use crate::ui::wording::time_ago;
 use hooks_inspector_api::accounts::{TokenOwner, TokenQuery, User};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_domain::store::audit::{AuditEntry, record};
-use maud::{Markup, html};
+use maud::{Html, html};
 use uuid::Uuid;
 
 /// Substrings of a `User-Agent` header, and the browser that each one identifies. The first match
@@ -119,7 +119,7 @@ pub(super) async fn view(
     ))
 }
 
-fn profile(user: &User) -> Markup {
+fn profile(user: &User) -> Html {
     html! { div.card { dl.facts {
         dt { "Name" } dd { (user.name) }
         dt { "Email" } dd { (user.email) }
@@ -138,7 +138,7 @@ fn connect_form(
     provider: &str,
     has_password: bool,
     error: Option<&Error>,
-) -> Markup {
+) -> Html {
     let errors = &FormErrors::new(context, error);
     let form = html! { form.card.stack method="post" action="/me/oidc" {
         (csrf(&context.caller))
@@ -149,7 +149,7 @@ fn connect_form(
     errors.render_above(form)
 }
 
-fn password_form(context: &RequestContext, has_password: bool, error: Option<&Error>) -> Markup {
+fn password_form(context: &RequestContext, has_password: bool, error: Option<&Error>) -> Html {
     let errors = &FormErrors::new(context, error).rename("password", "current_password");
     let form = html! { form.card.stack method="post" action="/me/password" {
         (csrf(&context.caller))
@@ -166,7 +166,7 @@ fn password_form(context: &RequestContext, has_password: bool, error: Option<&Er
     errors.render_above(form)
 }
 
-fn current_password(name: &str, label: &str, errors: &FormErrors) -> Markup {
+fn current_password(name: &str, label: &str, errors: &FormErrors) -> Html {
     Field::new(name, label)
         .kind("password")
         .autocomplete("current-password")
@@ -174,7 +174,7 @@ fn current_password(name: &str, label: &str, errors: &FormErrors) -> Markup {
         .input(errors)
 }
 
-fn session_table(sessions: &[SessionRow], current_session: Option<Uuid>) -> Markup {
+fn session_table(sessions: &[SessionRow], current_session: Option<Uuid>) -> Html {
     html! { div.card.scroll { table.records {
         thead {
             tr {

@@ -11,7 +11,7 @@ use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::layout::{anonymous_page, csrf, error_note, page};
 use crate::ui::wording::time_ago;
 use hooks_inspector_api::shell::quoted;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The path to redirect to after signing in. Anything but a path within the inspector becomes `/`,
 /// so that a crafted link can't send the user to another site.
@@ -32,7 +32,7 @@ pub(super) fn safe_next(next: Option<&str>) -> &str {
 
 /// The button for single sign-on, if that is configured. The sign-in needs a cookie on the host of
 /// `redirect_url`, so on any other host the button is a link to `page` on that host.
-fn provider_form(context: &RequestContext, page: &str, fields: Markup) -> Markup {
+fn provider_form(context: &RequestContext, page: &str, fields: Html) -> Html {
     let Some(oidc) = &context.state.config.inspector.oidc else {
         return html! {};
     };
@@ -47,7 +47,7 @@ fn provider_form(context: &RequestContext, page: &str, fields: Markup) -> Markup
     }
 }
 
-fn login_form(context: &RequestContext, next: &str, email: &str, error: Option<&Error>) -> Markup {
+fn login_form(context: &RequestContext, next: &str, email: &str, error: Option<&Error>) -> Html {
     let errors = &FormErrors::default();
     let here = format!("/login?next={}", encode(next));
 
@@ -105,7 +105,7 @@ pub(crate) async fn login(context: RequestContext) -> Result<Response, Error> {
 /// Explains how to create the first account.
 ///
 /// Only somebody with access to the server can create the first administrator, so there is no form.
-fn first_account_instructions(context: &RequestContext) -> Markup {
+fn first_account_instructions(context: &RequestContext) -> Html {
     let url = quoted(&context.incoming.base_url(&context.state));
     let init_command = format!("HOOKS_INSPECTOR={url} hooksctl admin init");
     let invite_command =
@@ -176,7 +176,7 @@ fn offers_link(context: &RequestContext) -> bool {
 }
 
 /// Explains how to sign in to an inspector that `hooksctl dev` has started.
-fn link_hint(context: &RequestContext) -> Markup {
+fn link_hint(context: &RequestContext) -> Html {
     let in_compose = context.state.dev.as_ref().is_some_and(|dev| dev.in_compose);
     let start = if in_compose {
         "docker compose up"
@@ -215,7 +215,7 @@ pub(crate) async fn enter(context: RequestContext) -> Result<Response, Error> {
     Ok(without_referrer(response))
 }
 
-fn link_form(code: &str) -> Markup {
+fn link_form(code: &str) -> Html {
     html! {
         form.stack.card method="post" action="/enter" {
             input type="hidden" name="code" value=(code);
@@ -257,7 +257,7 @@ pub(crate) async fn sign_out(context: RequestContext) -> Result<Response, Error>
     Ok(Response::see_other("/login").with_header("Set-Cookie", cookie))
 }
 
-fn invite_field(code: &str) -> Markup {
+fn invite_field(code: &str) -> Html {
     html! {
         @if code.is_empty() {
             label { "Invite code" input name="code" required autocomplete="off"; }
@@ -272,7 +272,7 @@ fn signup_form(
     email: &str,
     name: &str,
     error: Option<&Error>,
-) -> Markup {
+) -> Html {
     let errors = &FormErrors::new(context, error).rename("new_password", "password");
     let forms = html! {
         (provider_form(context, &format!("/signup?code={}", encode(code)), invite_field(code)))
@@ -395,7 +395,7 @@ async fn find_pairing(
     Ok(store::pairings::by_code(&*context.connection().await?, code).await?)
 }
 
-fn code_form(code: &str, error: Option<&Error>) -> Markup {
+fn code_form(code: &str, error: Option<&Error>) -> Html {
     let error = error.map(|error| Error::invalid_field("user_code", error));
     let errors = &FormErrors::without_input(error.as_ref());
 
@@ -420,7 +420,7 @@ async fn pairing_form(
     pairing: &store::pairings::Pairing,
     granted_scopes: &[String],
     error: Option<&Error>,
-) -> Result<Markup, Error> {
+) -> Result<Html, Error> {
     let user = context.user()?;
     // A user of single sign-on has no password to confirm.
     let issuer = store::oidc::issuer(&*context.connection().await?, user.id).await?;

@@ -16,7 +16,7 @@ use hooks_core::secrets::token::{
 };
 use hooks_inspector_api::TokenKind;
 use hooks_inspector_api::accounts::{CreatedToken, NewToken, Token, credential_in_body_warning};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::HashMap;
 use uuid::Uuid;
 
@@ -104,7 +104,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
 
 /// A table of tokens, whose "Revoke" buttons lead to `{path}/{id}/revoke`. `owners` is None on the
 /// account page, which has no owner column.
-pub fn table(tokens: &[Token], owners: Option<&Owners>, path: &str) -> Markup {
+pub fn table(tokens: &[Token], owners: Option<&Owners>, path: &str) -> Html {
     let new_token_path = if owners.is_some() {
         "/tokens?new"
     } else {
@@ -139,7 +139,7 @@ pub fn table(tokens: &[Token], owners: Option<&Owners>, path: &str) -> Markup {
 }
 
 /// The button that revokes a token, or the token's status if it is no longer valid.
-fn revoke_button(token: &Token, path: &str) -> Markup {
+fn revoke_button(token: &Token, path: &str) -> Html {
     if token.revoked_at.is_some() {
         return status(Tone::Idle, "Revoked");
     }
@@ -199,7 +199,7 @@ fn kind_label(kind: TokenKind) -> &'static str {
     }
 }
 
-fn owner(token: &Token, owners: &Owners) -> Markup {
+fn owner(token: &Token, owners: &Owners) -> Html {
     let Some(id) = token.owner_user_id else {
         return html! { span.quiet { "No owner" } };
     };
@@ -250,7 +250,7 @@ pub fn form_page(
 }
 
 /// Radio buttons for the kinds of token that the caller may create.
-fn kind_choices(context: &RequestContext, chosen_kind: &str) -> Markup {
+fn kind_choices(context: &RequestContext, chosen_kind: &str) -> Html {
     let radio = |kind, label, hint| check("radio", "kind", kind, label, hint, kind == chosen_kind);
 
     html! {
@@ -263,7 +263,7 @@ fn kind_choices(context: &RequestContext, chosen_kind: &str) -> Markup {
 }
 
 /// Checkboxes for everything that a token may access.
-fn scope_boxes(context: &RequestContext, selection: &[&str], list: TokenList) -> Markup {
+fn scope_boxes(context: &RequestContext, selection: &[&str], list: TokenList) -> Html {
     let names = match context.caller.visible_sources() {
         VisibleSources::All => context.state.source_names(),
         VisibleSources::Only(names) => names,
@@ -293,7 +293,7 @@ fn scope_boxes(context: &RequestContext, selection: &[&str], list: TokenList) ->
 }
 
 /// A checkbox for each source. Chosen sources that are not configured any more stay in the list.
-pub fn source_boxes(names: &[String], selection: &[&str]) -> Markup {
+pub fn source_boxes(names: &[String], selection: &[&str]) -> Html {
     let mut choices: Vec<&str> = names.iter().map(String::as_str).collect();
     for &scope in selection {
         let is_configured = names.iter().any(|name| name == scope);
@@ -357,7 +357,7 @@ fn new_token_page(context: &RequestContext, list: TokenList, result: &CreatedTok
 }
 
 /// Warns about scopes that are not the name of a configured source.
-pub fn unknown_sources_note(context: &RequestContext, scopes: &[String]) -> Markup {
+pub fn unknown_sources_note(context: &RequestContext, scopes: &[String]) -> Html {
     let names = tokens::unknown_sources(context, scopes).join(", ");
     html! {
         @if !names.is_empty() {
@@ -371,7 +371,7 @@ pub fn unknown_sources_note(context: &RequestContext, scopes: &[String]) -> Mark
 
 /// Warns that these sources have a credential in the body of their events, which anybody who reads
 /// the events can see.
-pub fn credential_in_body_note(sources: &[String]) -> Markup {
+pub fn credential_in_body_note(sources: &[String]) -> Html {
     html! {
         @if let Some(warning) = credential_in_body_warning(sources) { p.note.wait { (warning) } }
     }

@@ -17,7 +17,7 @@ use hooks_inspector_api::accounts::{
     CreatedInvite, Invite, NewInvite, Token, UpdateUserRequest, User,
 };
 use hooks_inspector_domain::versions::Versions;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -60,7 +60,7 @@ pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     Ok(page_with(&context, LIST.0, invite, content))
 }
 
-fn invite_table(invites: &[Invite]) -> Markup {
+fn invite_table(invites: &[Invite]) -> Html {
     html! { div.card.scroll { table.records {
         thead { tr {
             th { "Role" } th { "Sources" } th { "Created" } th { "Expires" }
@@ -103,7 +103,7 @@ fn access_fields(
     role: Role,
     scopes: &[&str],
     errors: &FormErrors,
-) -> Markup {
+) -> Html {
     let roles = [
         ("member", "Member", "Sees the events of the sources below."),
         (
@@ -180,7 +180,7 @@ fn card(
     edit: &Edit,
     errors: &FormErrors,
     is_open: bool,
-) -> Markup {
+) -> Html {
     let action = |name: &str| format!("/users/{}/{name}", user.id);
     let scopes: Vec<&str> = user.sources.iter().map(String::as_str).collect();
 
@@ -268,7 +268,7 @@ pub(crate) async fn connect_link(context: RequestContext) -> Result<Response, Er
     ))
 }
 
-fn no_access_note(invite: &CreatedInvite) -> Markup {
+fn no_access_note(invite: &CreatedInvite) -> Html {
     html! { @if invite.role != Role::Admin && invite.sources.is_empty() {
         p.note.wait { "This user will see no events until you give them a source." }
     } }
@@ -279,7 +279,7 @@ fn link_page(
     context: &RequestContext,
     title: &str,
     invite: &CreatedInvite,
-    note: Markup,
+    note: Html,
 ) -> Response {
     let content = html! {
         (unknown_sources_note(context, &invite.sources))
@@ -473,7 +473,7 @@ fn after_change(done: &str, user: uuid::Uuid, unowned: &[Token]) -> Response {
 }
 
 /// Lists the tokens without an owner that were created by the user in the parameter `tokens_of`.
-fn unowned_tokens(tokens: &[Token]) -> Markup {
+fn unowned_tokens(tokens: &[Token]) -> Html {
     html! { @if !tokens.is_empty() {
         h2 { "Tokens that this user created" }
         p {

@@ -25,7 +25,7 @@ use hooks_inspector_domain::push::bulk_cancel::{
 };
 use hooks_inspector_domain::push::bulk_retry::BulkFilter;
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -484,7 +484,7 @@ impl BulkAction {
 struct BulkPreview {
     action: BulkAction,
     /// Extra rows for the confirmation's list of facts.
-    facts: Vec<(&'static str, Markup)>,
+    facts: Vec<(&'static str, Html)>,
     count: i64,
     /// How many of the `count` deliveries are given up. None if they weren't counted by state.
     given_up: Option<i64>,
@@ -563,7 +563,7 @@ impl BulkPreview {
         &self,
         context: &RequestContext,
         filter: &BulkFilter,
-    ) -> Vec<(&'static str, Markup)> {
+    ) -> Vec<(&'static str, Html)> {
         let mut facts = Vec::new();
         if self.count > 0 {
             facts.push(("Deliveries", html! { (self.states_text(filter)) }));
@@ -594,7 +594,7 @@ impl BulkPreview {
         facts
     }
 
-    fn fields(&self, context: &RequestContext, filter: &BulkFilter) -> Markup {
+    fn fields(&self, context: &RequestContext, filter: &BulkFilter) -> Html {
         if let Some(ids) = &filter.ids {
             return html! { @for id in ids { input type="hidden" name="id" value=(id); } };
         }
@@ -629,7 +629,7 @@ impl BulkPreview {
 
 /// Renders the filter as hidden inputs. A relative period such as "last hour" becomes a fixed time,
 /// so that the action affects the period that was previewed.
-fn hidden_fields(filter: &BulkFilter) -> Markup {
+fn hidden_fields(filter: &BulkFilter) -> Html {
     let text = |at: Option<OffsetDateTime>| at.map(|at| Timestamp(at).to_string());
     let all = [
         (
@@ -657,7 +657,7 @@ fn hidden_fields(filter: &BulkFilter) -> Markup {
 
 /// A folded field that limits a retry to one HTTP status. Its button is the first in the form, so
 /// pressing Enter in the field shows a preview instead of retrying.
-fn status_fold(context: &RequestContext) -> Markup {
+fn status_fold(context: &RequestContext) -> Html {
     html! { details.more {
         summary { "Only with this last response" }
         div.line {

@@ -18,7 +18,7 @@ use hooks_inspector_api::push::{Delivery, DeliveryDetail};
 use hooks_inspector_domain::push::bulk_retry::BulkFilter;
 use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The titles of the deliveries' events.
 pub(crate) async fn titles(
@@ -37,7 +37,7 @@ pub fn is_shown_by_event(delivery: &Delivery, titles: &Titles) -> bool {
 }
 
 /// Renders the details of a delivery as a collapsed section.
-pub fn facts(detail: &DeliveryDetail) -> Markup {
+pub fn facts(detail: &DeliveryDetail) -> Html {
     let delivery = &detail.delivery;
     let queue = &detail.queue;
     let id = |name: &str| format!("{name}-{}", delivery.id);
@@ -138,7 +138,7 @@ pub(crate) async fn cancel(context: RequestContext) -> Result<Response, Error> {
     Ok(back(&context, &detail, "cancelled"))
 }
 
-fn subscription_status(state: SubscriptionState) -> Markup {
+fn subscription_status(state: SubscriptionState) -> Html {
     let tone = match state {
         SubscriptionState::Active => Tone::Good,
         SubscriptionState::Disabled => Tone::Bad,

@@ -13,7 +13,7 @@ use crate::ui::wording::counted;
 use crate::ui::wording::grouped;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, ReplayedEvents, ResultCounts};
 use hooks_inspector_domain::push::bulk_retry::RetrySummary;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -120,7 +120,7 @@ impl RetryOutcome {
     }
 
     /// Renders the card above `list`.
-    pub fn card(&self, context: &RequestContext, list: &ListAddress) -> Markup {
+    pub fn card(&self, context: &RequestContext, list: &ListAddress) -> Html {
         let tally = self.tally();
         let is_sending = tally.waiting > 0;
         let is_partial = tally.total < self.retried.count;
@@ -174,7 +174,7 @@ impl RetryOutcome {
 }
 
 /// A "Refresh" link for browsers without JavaScript, which don't get new results by themselves.
-pub fn refresh_link(context: &RequestContext, list: &ListAddress) -> Markup {
+pub fn refresh_link(context: &RequestContext, list: &ListAddress) -> Html {
     let path = path_with_outcome(list, context.query.get(RETRIED));
     html! { noscript { " " a.link href=(path) { "Refresh" } } }
 }

@@ -17,7 +17,7 @@ use crate::ui::wording::{counted, grouped};
 use hooks_core::event::Event;
 use hooks_filter::{MAX_PATH_BYTES, Node};
 use hooks_inspector_api::erasure::EventKey;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::HashMap;
 
 /// The maximum number of fields that are compared for each event.
@@ -256,12 +256,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Shows how the payloads and the headers differ.
-fn differences(
-    context: &RequestContext,
-    event: &Event,
-    old: &Event,
-    payloads: Comparison,
-) -> Markup {
+fn differences(context: &RequestContext, event: &Event, old: &Event, payloads: Comparison) -> Html {
     let headers = compare(headers(context, old), headers(context, event));
     let different_fields = payloads.different.len() + headers.different.len();
     let same_fields = payloads.same.len() + headers.same.len();
@@ -296,7 +291,7 @@ fn truncate(value: &str) -> String {
     }
 }
 
-fn difference_row(Difference { name, old, new }: &Difference) -> Markup {
+fn difference_row(Difference { name, old, new }: &Difference) -> Html {
     html! { tr {
         td { @match (old, new) {
             (None, _) => span.sign.good title="added" { "+" },
@@ -309,7 +304,7 @@ fn difference_row(Difference { name, old, new }: &Difference) -> Markup {
     } }
 }
 
-fn table(comparison: &Comparison) -> Markup {
+fn table(comparison: &Comparison) -> Html {
     html! {
         @if comparison.is_partial { p.note {
             "This comparison is incomplete, because a payload has more than "

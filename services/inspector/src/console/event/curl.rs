@@ -6,7 +6,7 @@ use crate::ui::links::event_path;
 use hooks_core::event::Event;
 use hooks_inspector_api::shell::{can_quote, quoted, quoted_last};
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A body of this size or more is not put into the command. The command reads it from a file
 /// instead.
@@ -21,7 +21,7 @@ const AUTOMATIC_HEADERS: [&str; 5] = [
 ];
 
 /// Renders the command. If the body can't be part of it, asks the user to download the body.
-pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Markup {
+pub fn show(context: &RequestContext, data: &EventData, is_masked: bool) -> Html {
     let body = inline_body(data, is_masked);
     let (headers, omitted_headers): (Vec<_>, Vec<_>) = header_lines(context, &data.event)
         .into_iter()

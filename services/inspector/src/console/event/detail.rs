@@ -21,7 +21,7 @@ use crate::ui::list_address::ListAddress;
 use crate::ui::wording::{date_and_age, date_and_age_or, recent_time, sentence_case};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_filter::BodyFormat;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let data = match EventData::read(&context).await {
@@ -75,8 +75,8 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(pane.page(&context, surrounding))
 }
 
-fn tabs(context: &RequestContext, data: &EventData, current: EventTab) -> Markup {
-    let link = |tab: EventTab, key: &str, name: Markup| {
+fn tabs(context: &RequestContext, data: &EventData, current: EventTab) -> Html {
+    let link = |tab: EventTab, key: &str, name: Html| {
         let aria_current = (tab == current).then_some("page");
         html! { a href=(tab.path(context, data)) data-key=(key) aria-current=[aria_current] { (name) } }
     };
@@ -89,7 +89,7 @@ fn tabs(context: &RequestContext, data: &EventData, current: EventTab) -> Markup
     } }
 }
 
-fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
+fn menu(context: &RequestContext, data: &EventData, here: &str) -> Html {
     let list = ListAddress::of(&context.query);
     let curl = with_query(here, list.query().with("view", Some("curl")));
 
@@ -107,11 +107,7 @@ fn menu(context: &RequestContext, data: &EventData, here: &str) -> Markup {
 }
 
 /// The payload, and on wide screens a short timeline beside it.
-fn payload_tab(
-    context: &RequestContext,
-    data: &EventData,
-    payload: Option<&Payload<'_>>,
-) -> Markup {
+fn payload_tab(context: &RequestContext, data: &EventData, payload: Option<&Payload<'_>>) -> Html {
     html! {
         div.panes {
             @if let Some(payload) = payload { (payload.panel()) }
@@ -124,7 +120,7 @@ fn payload_tab(
     }
 }
 
-fn deliveries_tab(context: &RequestContext, data: &EventData) -> Markup {
+fn deliveries_tab(context: &RequestContext, data: &EventData) -> Html {
     html! { div.panel tabindex="0" role="group" aria-label="Deliveries" {
         div id="timeline" data-fresh=(data.refresh_seconds()) { (Timeline::of_event(data).full()) }
         (result::exclusions(data))
@@ -133,7 +129,7 @@ fn deliveries_tab(context: &RequestContext, data: &EventData) -> Markup {
     } }
 }
 
-fn headers_tab(context: &RequestContext, data: &EventData) -> Markup {
+fn headers_tab(context: &RequestContext, data: &EventData) -> Html {
     let event = &data.event;
     let target = context
         .state
@@ -151,7 +147,7 @@ fn headers_tab(context: &RequestContext, data: &EventData) -> Markup {
 }
 
 /// The line below the title: what the event is about, when it arrived, and how it was verified.
-fn about(context: &RequestContext, data: &EventData, title: &Title) -> Markup {
+fn about(context: &RequestContext, data: &EventData, title: &Title) -> Html {
     let event = &data.event;
     let scheme = context.state.schemes.get(&event.source);
 
@@ -175,7 +171,7 @@ fn about(context: &RequestContext, data: &EventData, title: &Title) -> Markup {
     }
 }
 
-fn facts(context: &RequestContext, data: &EventData) -> Markup {
+fn facts(context: &RequestContext, data: &EventData) -> Html {
     let event = &data.event;
     let schemes = &context.state.schemes;
     let target = schemes.shown_target(&event.source, &event.target);

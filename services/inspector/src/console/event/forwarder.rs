@@ -22,7 +22,7 @@ use hooks_core::event::Event;
 use hooks_inspector_api::sources::Listener;
 use hooks_subscribe_api::forward::ForwardError;
 use hooks_verify::USUAL_TOLERANCE;
-use maud::{Markup, html};
+use maud::{Html, html};
 use uuid::Uuid;
 
 /// After this many seconds without a result, the page says why there may be none.
@@ -53,7 +53,7 @@ pub(super) async fn chosen(context: &RequestContext, form: &Pairs) -> Result<Lis
 
 /// Renders "Replay to my laptop" if one of the caller's forwarders is connected. If several are,
 /// the button opens a menu of them. `here` is the path of the event's page.
-pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup {
+pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Html {
     let own: Vec<&Listener> = data
         .listeners
         .iter()
@@ -66,7 +66,7 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
     let list = ListAddress::of(&context.query);
     let query = list.query().with("tab", context.query.get("tab"));
     let action = with_query(&format!("{here}/replay"), query);
-    let form = |id: Uuid, target: &str, button: Markup| {
+    let form = |id: Uuid, target: &str, button: Html| {
         html! { form.inline method="post" action=(action) {
             (csrf(&context.caller))
             input type="hidden" name="to" value="laptop";
@@ -100,7 +100,7 @@ pub fn button(context: &RequestContext, data: &EventData, here: &str) -> Markup 
 }
 
 /// Renders what became of the event on the caller's own laptop.
-pub fn results(context: &RequestContext, data: &EventData) -> Markup {
+pub fn results(context: &RequestContext, data: &EventData) -> Html {
     let chips = chips(context, data);
 
     html! {
@@ -112,7 +112,7 @@ pub fn results(context: &RequestContext, data: &EventData) -> Markup {
 }
 
 /// A chip (a small label) for each of the caller's handlers that accepted the event.
-fn chips(context: &RequestContext, data: &EventData) -> Vec<Markup> {
+fn chips(context: &RequestContext, data: &EventData) -> Vec<Html> {
     let has_several = data.forward_results.newest_own().len() > 1;
     let chip = |result: &ReportedResult| {
         let name = if has_several {
@@ -236,11 +236,7 @@ pub fn outcome_text(result: &ReportedResult) -> String {
 }
 
 /// Says how to get a fresh signature, if the handler rejected an event with a stale signature.
-fn old_signature_advice(
-    context: &RequestContext,
-    event: &Event,
-    result: &ReportedResult,
-) -> Markup {
+fn old_signature_advice(context: &RequestContext, event: &Event, result: &ReportedResult) -> Html {
     let (Some(signed_at), Some(source)) = (
         event.provider_timestamp,
         context.state.source(&event.source),

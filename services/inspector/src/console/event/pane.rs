@@ -13,7 +13,7 @@ use crate::ui::layout::notice;
 use crate::ui::links::event_path;
 use crate::ui::list_address::{ListAddress, Param};
 use hooks_subscribe_api::Order;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The list beside an open event, and the event's neighbours in that list.
 pub struct SurroundingList<'a> {
@@ -38,12 +38,12 @@ impl<'a> SurroundingList<'a> {
 pub struct Pane {
     pub title: String,
     /// The buttons beside the title.
-    pub buttons: Markup,
+    pub buttons: Html,
     /// The links in the "More actions" menu.
-    pub menu: Markup,
+    pub menu: Html,
     /// The items of the list below the title.
-    pub facts: Markup,
-    pub content: Markup,
+    pub facts: Html,
+    pub content: Html,
 }
 
 impl Pane {
@@ -53,6 +53,7 @@ impl Pane {
             .without(&[Param::Recipient])
             .path();
         let menu = html! { (surrounding.neighbours.links(context)) (self.menu) };
+        let has_menu = !menu.clone().into_string().is_empty();
 
         let pane = html! { article.event id="event" aria-labelledby="event-title" {
             header {
@@ -65,7 +66,7 @@ impl Pane {
                 }
                 div.actions {
                     (self.buttons)
-                    @if !menu.0.is_empty() { details.menu.right id="more" {
+                    @if has_menu { details.menu.right id="more" {
                         summary.button.plain.square aria-label="More actions" { (icon("more")) }
                         div { (menu) }
                     } }
@@ -115,7 +116,7 @@ impl Neighbours {
         })
     }
 
-    fn links(&self, context: &RequestContext) -> Markup {
+    fn links(&self, context: &RequestContext) -> Html {
         let query = context
             .query
             .only(&[&Param::FILTERS.map(Param::name)[..], &["tab", "view"]].concat())

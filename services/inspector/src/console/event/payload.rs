@@ -17,7 +17,7 @@ use hooks_core::event::Event;
 use hooks_filter::BodyFormat;
 use hooks_server::body_memory;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The body of an event, in the view that the query parameter `view` asks for.
 pub struct Payload<'a> {
@@ -80,7 +80,7 @@ impl<'a> Payload<'a> {
     }
 
     /// The current view as a tree, if it is JSON and not too large.
-    fn tree(&self) -> Option<Markup> {
+    fn tree(&self) -> Option<Html> {
         let sent = self.body.json.as_ref()?.root();
         match self.view? {
             BodyView::Json => tree::show(sent),
@@ -104,7 +104,7 @@ impl<'a> Payload<'a> {
     }
 
     /// The controls beside the tabs, which all need JavaScript.
-    pub fn controls(&self) -> Markup {
+    pub fn controls(&self) -> Html {
         let has_text = self.view.is_some_and(|view| view != BodyView::Image);
 
         html! {
@@ -132,7 +132,7 @@ impl<'a> Payload<'a> {
         }
     }
 
-    pub fn panel(&self) -> Markup {
+    pub fn panel(&self) -> Html {
         let data = self.data;
         let tree = self.tree();
         let is_plain_json = self.shows_json() && tree.is_none();
@@ -181,7 +181,7 @@ impl<'a> Payload<'a> {
     }
 
     /// The buttons that `payload.js` moves to the current line of the JSON tree.
-    fn line_tools(&self) -> Markup {
+    fn line_tools(&self) -> Html {
         let list = ListAddress::of_source(&self.data.event.source);
 
         html! { span.tools id="line-tools" hidden {
@@ -194,7 +194,7 @@ impl<'a> Payload<'a> {
     }
 
     /// The line below the payload, with the current path, the size and the views.
-    pub fn foot(&self) -> Markup {
+    pub fn foot(&self) -> Html {
         html! { div.foot {
             code.cut id="current-path" {}
             span.cut.wide id="path-remark" {}
@@ -261,7 +261,7 @@ fn title(view: BodyView) -> &'static str {
 }
 
 /// Renders the headers. Hidden separators make them copy as lines of `Name: value`.
-pub fn headers(context: &RequestContext, event: &Event) -> Markup {
+pub fn headers(context: &RequestContext, event: &Event) -> Html {
     let headers = context
         .state
         .schemes
@@ -281,7 +281,7 @@ pub fn headers(context: &RequestContext, event: &Event) -> Markup {
 }
 
 /// The value as a link to the events that have the same header, if a search can find them.
-fn header_value(source: &str, name: &str, value: &str) -> Markup {
+fn header_value(source: &str, name: &str, value: &str) -> Html {
     let path = format!("headers.{}", name.to_ascii_lowercase());
 
     html! { @match search_for(&path, value.trim_ascii()) {

@@ -13,10 +13,10 @@ use crate::ui::links::event_path;
 use crate::ui::list_address::ListAddress;
 use hooks_inspector_api::bulk_replay::{BulkReplay, SubscriptionBatch};
 use hooks_inspector_api::push::Subscription;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The "Replay…" link of the event's page at the path `here`. `keys.js` finds the link by its id.
-pub(super) fn link(context: &RequestContext, here: &str) -> Markup {
+pub(super) fn link(context: &RequestContext, here: &str) -> Html {
     let path = ListAddress::of(&context.query).at(&format!("{here}/replay"));
 
     html! { @if may_replay(context) {

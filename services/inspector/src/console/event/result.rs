@@ -21,7 +21,7 @@ use hooks_filter::{Exclusion, UnreadableBody};
 use hooks_inspector_api::push::{DeliveryDetail, DeliveryResult, Subscription};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of cards that are shown at first. The others are collapsed.
 const MAX_CARDS: usize = 2;
@@ -34,7 +34,7 @@ const MAX_FILTERED: usize = 20;
 
 /// Renders a card for each result that needs an explanation, and a chip (a small label) for each
 /// plain success.
-pub fn show(context: &RequestContext, data: &EventData) -> Markup {
+pub fn show(context: &RequestContext, data: &EventData) -> Html {
     // A success with an expired signature gets a card too, because the handler may have ignored the
     // event.
     let (delivered, needs_card): (Vec<_>, Vec<_>) = data.deliveries.iter().partition(|detail| {
@@ -67,7 +67,7 @@ fn chips(
     data: &EventData,
     delivered: &[&DeliveryDetail],
     has_recipients: bool,
-) -> Markup {
+) -> Html {
     let path = EventTab::Deliveries.path(context, data);
     let (named, others) = delivered.split_at(delivered.len().min(MAX_CHIPS));
     // Without recipients, each exclusion gets its own card, so no chip has to count them.
@@ -211,7 +211,7 @@ fn pending_card(
     ResultCard::new(Tone::Busy, title, text).with_buttons(hint)
 }
 
-fn subscription_link(subscription: &Subscription) -> Markup {
+fn subscription_link(subscription: &Subscription) -> Html {
     html! {
         a href=(format!("/subscriptions/{}", subscription.id)) { (subscription.settings.name) }
     }
@@ -275,14 +275,14 @@ fn unreadable_card(
 }
 
 /// The button for the page that asks before the event is replayed to a subscription.
-fn replay_plan_link(data: &EventData, id: &SubscriptionId) -> Markup {
+fn replay_plan_link(data: &EventData, id: &SubscriptionId) -> Html {
     let event = format!("{}/{}", encode(&data.event.source), data.event.sequence);
     let plan = format!("/events/replay?id={event}&{}={id}", Param::Recipient.name());
     confirm::link(&plan, "Replay", "button")
 }
 
 /// The button that sends a cancelled event after all, if the subscription would still accept it.
-fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId) -> Markup {
+fn offer_replay(context: &RequestContext, data: &EventData, id: &SubscriptionId) -> Html {
     let subscription = data
         .subscriptions
         .iter()
@@ -336,7 +336,7 @@ fn listener_card(listener: &Listener, event: &Event) -> ResultCard {
 
 /// Renders the subscriptions whose filter excludes the event, for the Deliveries tab. Empty if the
 /// event has no recipients, because [`show`] then renders these cards itself.
-pub fn exclusions(data: &EventData) -> Markup {
+pub fn exclusions(data: &EventData) -> Html {
     let has_recipients = !data.deliveries.is_empty()
         || !data.pending_subscriptions.is_empty()
         || !data.skipping_subscriptions.is_empty()

@@ -25,7 +25,7 @@ use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::{Attempt, DeliveryDetail, HistoryEntry, redirect_error};
 use hooks_inspector_api::sources::Listener;
 use hooks_push_api::Outcome;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// The maximum number of past items that are shown at first. Earlier items are collapsed.
@@ -41,7 +41,7 @@ struct TimelineItem {
     icon: (&'static str, &'static str),
     name: String,
     /// Details that only the full timeline shows.
-    note: Markup,
+    note: Html,
     result: Option<RequestResult>,
 }
 
@@ -54,11 +54,11 @@ struct RequestResult {
     /// The duration of a single attempt, such as `120 ms`, or the size of a group, such as `× 5`.
     duration_or_count: String,
     /// The request and the response.
-    exchange: Markup,
+    exchange: Html,
 }
 
 impl TimelineItem {
-    fn new(at: Option<OffsetDateTime>, icon: &'static str, name: &str, note: Markup) -> Self {
+    fn new(at: Option<OffsetDateTime>, icon: &'static str, name: &str, note: Html) -> Self {
         Self {
             at,
             icon: (icon, "quiet"),
@@ -68,13 +68,13 @@ impl TimelineItem {
         }
     }
 
-    fn status(&self) -> Markup {
+    fn status(&self) -> Html {
         html! { @if let Some(result) = &self.result {
             " " span.status.end.bad[!result.is_success] { (result.status) }
         } }
     }
 
-    fn full(&self) -> Markup {
+    fn full(&self) -> Html {
         let words = html! { b { (self.name) } " " span.quiet { (self.note) } };
 
         html! { @match &self.result {
@@ -154,17 +154,17 @@ impl Timeline {
     }
 
     /// Renders all items. Each attempt opens to its request and response.
-    pub fn full(&self) -> Markup {
+    pub fn full(&self) -> Html {
         self.render(&TimelineItem::full)
     }
 
     /// Renders only names and results, each as a link to the full timeline at `path`.
-    pub fn brief(&self, path: &str) -> Markup {
+    pub fn brief(&self, path: &str) -> Html {
         self.render(&|item| html! { a.line href=(path) { b.cut { (item.name) } (item.status()) } })
     }
 
-    fn render(&self, describe: &dyn Fn(&TimelineItem) -> Markup) -> Markup {
-        let row = |item: &TimelineItem, time: Markup| {
+    fn render(&self, describe: &dyn Fn(&TimelineItem) -> Html) -> Html {
+        let row = |item: &TimelineItem, time: Html| {
             let (icon, class) = item.icon;
             html! { li { (time) (styled_icon(icon, class)) (describe(item)) } }
         };
@@ -187,7 +187,7 @@ impl Timeline {
     }
 }
 
-fn time_since(received: OffsetDateTime, at: Option<OffsetDateTime>) -> Markup {
+fn time_since(received: OffsetDateTime, at: Option<OffsetDateTime>) -> Html {
     let at = at.unwrap_or(received);
     html! { time datetime=(Timestamp(at)) title={ (to_the_second(at)) " UTC" } {
         "+" (duration((at - received).as_seconds_f64()))
@@ -405,7 +405,7 @@ fn host(url: &str) -> Option<String> {
 }
 
 /// The details that the entries of a group share, and the time of each entry.
-fn exchange(group: &[(i32, HistoryEntry<'_>)], details: Markup) -> Markup {
+fn exchange(group: &[(i32, HistoryEntry<'_>)], details: Html) -> Html {
     html! { dl.exchange {
         (details)
         div {
@@ -418,7 +418,7 @@ fn exchange(group: &[(i32, HistoryEntry<'_>)], details: Markup) -> Markup {
     } }
 }
 
-fn attempt_details(attempt: &Attempt) -> Markup {
+fn attempt_details(attempt: &Attempt) -> Html {
     let outcome = response_text(None, Some(attempt.outcome.into()), attempt.error_kind);
 
     html! {
@@ -477,7 +477,7 @@ fn next_attempt(detail: &DeliveryDetail) -> Option<TimelineItem> {
 }
 
 /// Offers to turn on the recording of responses, if an error response was not recorded.
-pub fn recording_offer(context: &RequestContext, data: &EventData) -> Markup {
+pub fn recording_offer(context: &RequestContext, data: &EventData) -> Html {
     let Some(detail) = data
         .deliveries
         .iter()

@@ -9,7 +9,7 @@ use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::manual::{Document, INDEX, Manual, Section, anchor};
 use crate::ui::layout::{detail_with, page_with};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use pulldown_cmark::HeadingLevel;
 
 const BACK: (&str, &str) = ("Documentation", INDEX);
@@ -78,7 +78,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     ))
 }
 
-fn content(manual: &Manual, document: &Document) -> Markup {
+fn content(manual: &Manual, document: &Document) -> Html {
     // Each part is a section, followed by the deeper ones that are folded with it.
     let parts = document.sections.chunk_by(|_, next| {
         document
@@ -96,7 +96,7 @@ fn content(manual: &Manual, document: &Document) -> Markup {
                     details {
                         summary { (heading(first, None)) }
                         div id=(first.id) {
-                            (PreEscaped(&first.html))
+                            (first.html)
                             @for section in nested { (open_section(section)) }
                         }
                     }
@@ -109,11 +109,11 @@ fn content(manual: &Manual, document: &Document) -> Markup {
     }
 }
 
-fn open_section(section: &Section) -> Markup {
-    html! { (heading(section, Some(&section.id))) (PreEscaped(&section.html)) }
+fn open_section(section: &Section) -> Html {
+    html! { (heading(section, Some(&section.id))) (section.html) }
 }
 
-fn heading(section: &Section, id: Option<&str>) -> Markup {
+fn heading(section: &Section, id: Option<&str>) -> Html {
     match section.level {
         HeadingLevel::H1 => html! {},
         HeadingLevel::H2 => html! { h2 id=[id] { (section.heading) } },
@@ -122,7 +122,7 @@ fn heading(section: &Section, id: Option<&str>) -> Markup {
     }
 }
 
-fn table_of_contents(document: &Document) -> Markup {
+fn table_of_contents(document: &Document) -> Html {
     let sections: Vec<_> = document
         .sections
         .iter()
@@ -138,7 +138,7 @@ fn table_of_contents(document: &Document) -> Markup {
 }
 
 /// Links to the documents, grouped and ordered as on the index page.
-fn sidebar(manual: &Manual, here: &str) -> Markup {
+fn sidebar(manual: &Manual, here: &str) -> Html {
     let current = |path: &str| (path == here).then_some("page");
     let groups = manual
         .document(INDEX)

@@ -2,7 +2,7 @@
 //! index.
 
 use crate::manual::{Document, INDEX, Manual, Section};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
@@ -34,7 +34,7 @@ struct SearchHit {
     section: &'static Section,
 }
 
-pub fn form(query: &str) -> Markup {
+pub fn form(query: &str) -> Html {
     html! { form.lookup action=(INDEX) role="search" {
         input type="search" name="q" value=(query) aria-label="Search the guide"
             placeholder="Search the guide";
@@ -42,7 +42,7 @@ pub fn form(query: &str) -> Markup {
     } }
 }
 
-pub fn results(manual: &'static Manual, query: &str) -> Markup {
+pub fn results(manual: &'static Manual, query: &str) -> Html {
     let query = query.to_ascii_lowercase();
     let stems: Vec<&str> = query.split_whitespace().map(stem).collect();
     if stems.len() > MAX_WORDS {
@@ -175,7 +175,7 @@ fn contains_stem(word: &str, stems: &[&str]) -> bool {
 }
 
 /// The words around the first match.
-fn excerpt(text: &str, stems: &[&str]) -> Markup {
+fn excerpt(text: &str, stems: &[&str]) -> Html {
     let words: Vec<&str> = text.split_whitespace().collect();
     let first_match = words.iter().position(|word| contains_stem(word, stems));
     let start = first_match.unwrap_or(0).saturating_sub(EXCERPT_WORDS / 3);

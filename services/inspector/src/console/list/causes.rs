@@ -13,7 +13,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::list_address::{Param, Tab};
 use hooks_core::event::delivery::DeliveryId;
 use hooks_postgres::{Connection, in_one_snapshot};
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
@@ -90,7 +90,7 @@ impl Causes {
 
     /// Renders one line for each group, the most frequent first. A search gets no such lines,
     /// because it reads only enough events for one page, and so can't count the groups.
-    pub fn card(&self, view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
+    pub fn card(&self, view: &ListView<'_>, undelivered: &NewestUndelivered) -> Html {
         if view.tab == Tab::Failures && view.selected_subscription.is_none() && !view.has_search() {
             return failing_subscriptions(view, undelivered);
         }
@@ -122,13 +122,13 @@ impl Causes {
             list: &view.address,
             location: CardLocation::Workspace { chosen },
         };
-        card.render()
+        card.to_html()
     }
 }
 
 /// Links to the subscriptions with the most failures, because causes and findings are only shown
 /// once a subscription is chosen.
-fn failing_subscriptions(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
+fn failing_subscriptions(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Html {
     let mut counts = HashMap::new();
     for entry in &undelivered.failed.items {
         *counts.entry(&entry.subscription_id).or_insert(0) += 1;

@@ -6,7 +6,7 @@ use crate::events::undelivered::{FailuresPart, UndeliveredEntries};
 use crate::http::error::Error;
 use crate::ui::wording::grouped;
 use hooks_postgres::{Connection, unless_locked};
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 use std::collections::HashMap;
 
 /// A count that knows whether it is exact, or only a bound or an estimate.
@@ -79,14 +79,14 @@ impl Count {
     }
 
     /// Renders a count of the listed events, to which `live-counts.js` adds those that it gets.
-    pub fn live(self) -> Markup {
+    pub fn live(self) -> Html {
         html! { span data-counted=(self.number) { (self) } }
     }
 }
 
-impl Render for Count {
-    fn render(&self) -> Markup {
-        html! { (self.text()) }
+impl ToHtml for Count {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(self.text());
     }
 }
 

@@ -16,10 +16,10 @@ use hooks_core::api::SearchHint;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Explains why the list is empty, and what to do next. `next` is the address of the next page.
-pub(super) fn message(view: &ListView<'_>, next: Option<&str>) -> Markup {
+pub(super) fn message(view: &ListView<'_>, next: Option<&str>) -> Html {
     let address = &view.address;
     let mut provider_heads = view
         .heads
@@ -64,7 +64,7 @@ pub(super) fn failures_message(
     view: &ListView<'_>,
     summary: &ListSummary,
     next: Option<&str>,
-) -> Markup {
+) -> Html {
     let count = summary.without_result();
     if count.is_zero() || next.is_some() {
         return message(view, next);
@@ -92,7 +92,7 @@ pub(super) fn failures_message(
     } }
 }
 
-fn empty_tab(view: &ListView<'_>) -> Markup {
+fn empty_tab(view: &ListView<'_>) -> Html {
     if view.subscriptions.is_empty() && view.selected_subscription.is_none() {
         return html! {
             h2 { "No deliveries yet" }
@@ -133,7 +133,7 @@ fn empty_tab(view: &ListView<'_>) -> Markup {
 
 /// Says where to find failed forward results. They aren't deliveries, so the Failures tab doesn't
 /// list them.
-fn forwarder_note(view: &ListView<'_>) -> Markup {
+fn forwarder_note(view: &ListView<'_>) -> Html {
     html! { p {
         "Failures on your laptop aren’t listed here. To see one, open its event in "
         a href=(view.tab_path(Tab::All)) { "All" } "."
@@ -141,7 +141,7 @@ fn forwarder_note(view: &ListView<'_>) -> Markup {
 }
 
 /// Says how far back a search got, if it stopped before the page was full.
-pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Markup {
+pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Html {
     html! { @if let Some(end) = end { p.hint.advice id="searched-to" { "Searched back to " (time_ago(end.at)) "." } } }
 }
 
@@ -163,7 +163,7 @@ pub(super) async fn hints(
 }
 
 /// Says why a search has found nothing, or less than the user may expect.
-pub(super) fn search_advice(view: &ListView<'_>, page: &ListPage) -> Markup {
+pub(super) fn search_advice(view: &ListView<'_>, page: &ListPage) -> Html {
     let search = view.filter.search.query();
     if search.is_empty() {
         return html! {};
@@ -182,7 +182,7 @@ pub(super) fn search_advice(view: &ListView<'_>, page: &ListPage) -> Markup {
     }
 }
 
-fn general_advice(view: &ListView<'_>) -> Markup {
+fn general_advice(view: &ListView<'_>) -> Html {
     let schemes = &view.context.state.schemes;
     let heads = view.listed_heads();
     let advice_on_encoding = heads

@@ -17,7 +17,7 @@ use hooks_core::Timestamp;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
@@ -76,7 +76,7 @@ pub(super) async fn read(
 }
 
 /// Renders the form with the rows.
-pub(super) fn render(view: &ListView<'_>, list: &EventList, open: Option<&ListPosition>) -> Markup {
+pub(super) fn render(view: &ListView<'_>, list: &EventList, open: Option<&ListPosition>) -> Html {
     let EventList {
         page,
         own_results,
@@ -126,7 +126,7 @@ async fn read_below(
 }
 
 /// Shows the first row's day, or buttons while any rows are ticked.
-fn line_above_rows(view: &ListView<'_>, first_at: Option<OffsetDateTime>) -> Markup {
+fn line_above_rows(view: &ListView<'_>, first_at: Option<OffsetDateTime>) -> Html {
     let now = OffsetDateTime::now_utc();
     let at = first_at.unwrap_or(now);
     let date = at.format(format_description!("[day padding:none] [month repr:long]"));
@@ -150,7 +150,7 @@ fn line_above_rows(view: &ListView<'_>, first_at: Option<OffsetDateTime>) -> Mar
 }
 
 /// The checkbox that ticks all rows of the page.
-pub(super) fn select_all(class: &str) -> Markup {
+pub(super) fn select_all(class: &str) -> Html {
     html! {
         input class=(class) type="checkbox" data-all aria-label="Select this page" data-script hidden;
     }
@@ -193,7 +193,7 @@ impl OpenRow {
         }))
     }
 
-    pub fn render(&self, context: &RequestContext) -> Markup {
+    pub fn render(&self, context: &RequestContext) -> Html {
         let rows = EventRows {
             schemes: &context.state.schemes,
             titles: &Titles::default(),

@@ -15,7 +15,7 @@ use crate::ui::wording::time_ago;
 use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::quantity::noun;
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// What the bars count.
@@ -158,12 +158,12 @@ impl Histogram {
     }
 
     /// Reserves the space for a search's histogram until it is loaded.
-    pub fn placeholder(counts_path: &str) -> Markup {
+    pub fn placeholder(counts_path: &str) -> Html {
         html! { div.histogram.deferred { a.link href=(counts_path) { "Count the matches" } } }
     }
 
     /// `all` is the count of the All tab, if it has one.
-    pub fn render(&self, view: &ListView<'_>, all: Option<Count>) -> Markup {
+    pub fn render(&self, view: &ListView<'_>, all: Option<Count>) -> Html {
         self.bars
             .render(self.legend(view, all), &view.address, &view.filter)
     }
@@ -186,7 +186,7 @@ impl Histogram {
         }
     }
 
-    fn count_text(&self, count: Count) -> Markup {
+    fn count_text(&self, count: Count) -> Html {
         let singular = match self.unit {
             BarUnit::Events => "event",
             BarUnit::Matches => "matching event",
@@ -197,7 +197,7 @@ impl Histogram {
         }
     }
 
-    fn legend(&self, view: &ListView<'_>, all: Option<Count>) -> Markup {
+    fn legend(&self, view: &ListView<'_>, all: Option<Count>) -> Html {
         let of_list = self.count_of_list(view, all);
         let count = of_list.unwrap_or_else(|| self.sum(view, |bar| bar.count));
         let failed = self.sum(view, |bar| bar.failed);

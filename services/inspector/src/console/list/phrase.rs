@@ -12,7 +12,7 @@ use crate::http::error::Error;
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param};
 use hooks_filter::EventSearch;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The address of the quoted search, if it finds an event and the separate words don't.
 pub(super) async fn better_search(context: &RequestContext) -> Result<Option<String>, Error> {
@@ -57,7 +57,7 @@ async fn finds_event(context: &RequestContext, address: &ListAddress) -> Result<
 }
 
 /// Tells the user that the list shows the results for the phrase instead of the separate words.
-pub(super) fn notice(view: &ListView<'_>) -> Markup {
+pub(super) fn notice(view: &ListView<'_>) -> Html {
     let words = view.context.query.get("words").unwrap_or_default();
     let Some(phrase) =
         as_phrase(words).filter(|phrase| view.address.get(Param::Search) == Some(phrase))

@@ -16,7 +16,7 @@ use crate::ui::wording::{grouped, short_time};
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::quantity::noun;
 use hooks_postgres::Connection;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
@@ -61,7 +61,7 @@ pub(super) fn show(
     undelivered: &NewestUndelivered,
     cause: Option<&NamedGroup>,
     page: &ListPage,
-) -> Markup {
+) -> Html {
     let chips = html! {
         (source_chip(view, ListAddress::PATH, menus.received.as_ref()))
         (type_chip(view, &menus.types))
@@ -90,7 +90,7 @@ pub(super) fn show(
 }
 
 /// The bar above the rejected requests, which can only be filtered by source.
-pub(super) fn for_rejected(view: &ListView<'_>) -> Markup {
+pub(super) fn for_rejected(view: &ListView<'_>) -> Html {
     bar(
         &view.address,
         source_chip(view, "/rejected", None),
@@ -99,13 +99,13 @@ pub(super) fn for_rejected(view: &ListView<'_>) -> Markup {
 }
 
 /// The bar for an invalid filter. It keeps what the user typed, so that they can correct it.
-pub(super) fn for_invalid_filter(context: &RequestContext) -> Markup {
+pub(super) fn for_invalid_filter(context: &RequestContext) -> Html {
     let clear = html! { a.button.large href=(ListAddress::PATH) { "Clear filters" } };
     bar(&ListAddress::filters_of(&context.query), html! {}, clear)
 }
 
 /// Renders the search box, the chips and the buttons. `search.js` adds completions to the box.
-fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
+fn bar(address: &ListAddress, chips: Html, buttons: Html) -> Html {
     html! { div.query id="query" {
         div.search {
             (icon("search"))
@@ -124,7 +124,7 @@ fn bar(address: &ListAddress, chips: Markup, buttons: Markup) -> Markup {
 
 /// The links that export or replay the listed events. Both actions select events, so they aren't
 /// offered in the tabs whose rows are deliveries.
-pub(super) fn actions(view: &ListView<'_>, page: &ListPage, class: &str) -> Markup {
+pub(super) fn actions(view: &ListView<'_>, page: &ListPage, class: &str) -> Html {
     let is_filtered = view.address.is_filtered();
     let is_empty = page.times.is_empty() && page.is_whole_list();
 
@@ -155,7 +155,7 @@ pub(super) fn actions(view: &ListView<'_>, page: &ListPage, class: &str) -> Mark
 }
 
 /// A link with which administrators can create a subscription whose filter is the current search.
-pub(super) fn subscribe_link(view: &ListView<'_>) -> Markup {
+pub(super) fn subscribe_link(view: &ListView<'_>) -> Html {
     let text = view.address.get(Param::Search).unwrap_or_default();
     let is_filter = Search::parse(text).is_ok_and(|search| search.is_filter());
     let source = view.address.only(&[Param::Source]);
@@ -167,7 +167,7 @@ pub(super) fn subscribe_link(view: &ListView<'_>) -> Markup {
 }
 
 /// The filters of `address` as hidden fields, so that submitting a form keeps them.
-pub(super) fn hidden_fields(address: &ListAddress) -> Markup {
+pub(super) fn hidden_fields(address: &ListAddress) -> Html {
     html! { @for param in Param::FILTERS {
         @if let Some(value) = address.get(param) {
             input type="hidden" name=(param.name()) value=(value);
@@ -177,7 +177,7 @@ pub(super) fn hidden_fields(address: &ListAddress) -> Markup {
 
 /// Renders a filter with its menu. If the filter is set, the chip shows its `value` and a link to
 /// `cleared`, the address of the list without this filter.
-fn chip(label: &str, value: Option<impl Render>, cleared: &str, menu: Markup) -> Markup {
+fn chip(label: &str, value: Option<impl ToHtml>, cleared: &str, menu: Html) -> Html {
     html! { @match value {
         Some(value) => div.chip.set {
             details.menu.right name="filter" { summary { span { (label) } " " (value) } div { (menu) } }
@@ -190,16 +190,16 @@ fn chip(label: &str, value: Option<impl Render>, cleared: &str, menu: Markup) ->
     } }
 }
 
-fn remove_link(label: &str, href: &str) -> Markup {
+fn remove_link(label: &str, href: &str) -> Html {
     html! { a href=(href) aria-label={ "Remove the filter " (label) } { (styled_icon("x", "small")) } }
 }
 
 /// One entry of a chip's menu.
-fn choice(href: &str, is_chosen: bool, content: Markup) -> Markup {
+fn choice(href: &str, is_chosen: bool, content: Html) -> Html {
     html! { a href=(href) aria-current=[is_chosen.then_some("true")] { (content) } }
 }
 
-fn source_chip(view: &ListView<'_>, path: &str, received: Option<&Received>) -> Markup {
+fn source_chip(view: &ListView<'_>, path: &str, received: Option<&Received>) -> Html {
     let chosen = view.address.get(Param::Source);
     let link = |source| view.address.with_optional(Param::Source, source).at(path);
 
@@ -248,7 +248,7 @@ async fn common_types(
     Ok(names)
 }
 
-fn type_chip(view: &ListView<'_>, types: &[String]) -> Markup {
+fn type_chip(view: &ListView<'_>, types: &[String]) -> Html {
     let chosen = view.address.get(Param::Type);
 
     let menu = html! {
@@ -266,7 +266,7 @@ fn type_chip(view: &ListView<'_>, types: &[String]) -> Markup {
 }
 
 /// The chip that chooses among the listed sources' subscriptions. Empty if there are none.
-fn subscription_chip(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Markup {
+fn subscription_chip(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Html {
     let chosen_source = view.filter.source.as_ref();
     let offered: Vec<_> = view
         .subscriptions
@@ -318,7 +318,7 @@ fn subscription_chip(view: &ListView<'_>, undelivered: &NewestUndelivered) -> Ma
     chip("Subscription", name, &link(None), menu)
 }
 
-fn period_chip(view: &ListView<'_>) -> Markup {
+fn period_chip(view: &ListView<'_>) -> Html {
     let last = view.address.get(Param::Last);
     let preset = PERIODS.iter().find(|(value, _)| last == Some(value));
     let value = match (preset, view.filter.from, view.filter.until) {

@@ -13,7 +13,7 @@ use crate::sources::store::rejected;
 use crate::ui::links::with_query;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of backlog events that are counted if the list has a search or a time period,
 /// because each event then has to be read.
@@ -167,7 +167,7 @@ impl ListSummary {
         }
     }
 
-    pub fn render(&self, view: &ListView<'_>, own_results: Option<&OwnForwardResults>) -> Markup {
+    pub fn render(&self, view: &ListView<'_>, own_results: Option<&OwnForwardResults>) -> Html {
         let counts_query = view.address.query().with(COUNTS, Some("1"));
         let counts_path = with_query(ListAddress::PATH, counts_query);
 
@@ -192,7 +192,7 @@ pub(super) fn tabs(
     current: Option<Tab>,
     counts: &TabCounts,
     own_results: Option<&OwnForwardResults>,
-) -> Markup {
+) -> Html {
     let shown: &[Tab] = if shows_deliveries(view, counts) {
         &USUAL_TABS
     } else {
@@ -220,14 +220,14 @@ pub(super) fn tabs(
     } }
 }
 
-fn badge(count: Option<Count>, is_bad: bool) -> Markup {
+fn badge(count: Option<Count>, is_bad: bool) -> Html {
     html! { @if let Some(count) = count && !count.is_zero() {
         " " span.count.bad[is_bad && count.number > 0] { (count) }
     } }
 }
 
 /// The badge of All. It exists even for no events, because the live list may add some.
-fn live_badge(count: Option<Count>) -> Markup {
+fn live_badge(count: Option<Count>) -> Html {
     html! { @if let Some(count) = count {
         " " span.count data-counted=(count.number) hidden[count.is_zero()] {
             @if !count.is_zero() { (count) }

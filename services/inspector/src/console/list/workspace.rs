@@ -21,14 +21,14 @@ use crate::ui::layout::{full_page, notice};
 use crate::ui::list_address::{ListAddress, Tab};
 use crate::ui::wording::{grouped, prose};
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The event that is open beside the list.
 #[derive(Debug)]
 pub struct OpenEvent {
     pub position: ListPosition,
     pub title: String,
-    pub pane: Markup,
+    pub pane: Html,
 }
 
 /// Everything that the page shows, except for the open event.
@@ -139,7 +139,7 @@ async fn read_list<'a>(
     Ok(WorkspaceContent::List(Box::new(list)))
 }
 
-fn hidden_list(context: &RequestContext, row: Option<&OpenRow>) -> Markup {
+fn hidden_list(context: &RequestContext, row: Option<&OpenRow>) -> Html {
     html! { ol id="own-row" hidden { @match row {
         Some(OpenRow::Event(row)) => (row.render(context)),
         Some(OpenRow::Delivery(row)) => (row.render(context)),
@@ -147,7 +147,7 @@ fn hidden_list(context: &RequestContext, row: Option<&OpenRow>) -> Markup {
     } } }
 }
 
-fn invalid_filter(view: &ListView<'_>, error: &Error) -> Markup {
+fn invalid_filter(view: &ListView<'_>, error: &Error) -> Html {
     html! {
         (query_bar::for_invalid_filter(view.context))
         section.list id="list" aria-label="Events" {
@@ -221,7 +221,7 @@ impl<'a> List<'a> {
         })
     }
 
-    fn render(&self, open: Option<&ListPosition>) -> Markup {
+    fn render(&self, open: Option<&ListPosition>) -> Html {
         let view = &self.view;
         let page = self.rows.page();
         let own_results = self.rows.own_results();
@@ -256,7 +256,7 @@ fn foot(
     page: &ListPage,
     total: Option<Count>,
     own_results: Option<&OwnForwardResults>,
-) -> Markup {
+) -> Html {
     let shown = grouped(page.times.len() as i64);
 
     html! { div.foot {

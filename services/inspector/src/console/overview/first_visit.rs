@@ -25,7 +25,7 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::problems::{ProblemKind, Severity};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::{Duration, OffsetDateTime};
 
 /// The source that `hooksctl dev` and Compose come with. Its events are tests.
@@ -109,7 +109,7 @@ impl<'a> FirstVisit<'a> {
     }
 
     /// The card at the top of the overview when a provider is connected, but no receiver yet.
-    pub fn last_step(&self, provider: &Source) -> Markup {
+    pub fn last_step(&self, provider: &Source) -> Html {
         let step = self.receive_step(Some(&provider.name));
 
         html! { section.last-step.card id="first-steps" {
@@ -268,7 +268,7 @@ impl<'a> FirstVisit<'a> {
     }
 
     /// A diagram of what is connected so far, above the newest events.
-    fn live_view(&self, problems: &Problems, rows: &[PreviewRow]) -> Markup {
+    fn live_view(&self, problems: &Problems, rows: &[PreviewRow]) -> Html {
         let state = &self.context.state;
         let count = grouped(self.event_count());
         let is_accepting = !problems.of_relay().any(|problem| {
@@ -343,7 +343,7 @@ async fn has_receiver(db: &Connection, sources: &[&Source]) -> Result<bool, Erro
     Ok(totals.iter().any(|total| total.succeeded > 0))
 }
 
-fn hide_form(context: &RequestContext, text: &str, label: &str) -> Markup {
+fn hide_form(context: &RequestContext, text: &str, label: &str) -> Html {
     html! { form.line.hint method="post" action="/start/hide" {
         (csrf(&context.caller)) (text) button.link { (label) }
     } }

@@ -27,7 +27,7 @@ use hooks_inspector_api::overview::{Overview, Period};
 use hooks_inspector_api::problems::{NextAction, Problem, ProblemKind, ProblemQuery};
 use hooks_inspector_api::sources::{Source, SourceStatus};
 use hooks_push_api::Lag;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use uuid::Uuid;
@@ -191,7 +191,7 @@ fn subscription_section(
     problems: &Problems,
     shown: &[Wiring<'_>],
     total: usize,
-) -> Markup {
+) -> Html {
     let content = html! {
         @for wiring in shown {
             @let problem = problems.of_source(&wiring.source.name).next();
@@ -229,7 +229,7 @@ impl RelayStatus {
     /// The status line for when no problem needs attention. It never claims that all events were
     /// delivered, because the queue is also empty if events were filtered out or cancelled, or are
     /// older than their subscription.
-    fn no_problems(&self) -> Markup {
+    fn no_problems(&self) -> Html {
         let lag = self.lag();
         let has_events = self.sources.iter().any(|source| source.last_sequence > 0);
         let is_pushed = |source: &Source| source.subscriptions > 0;
@@ -249,7 +249,7 @@ impl RelayStatus {
         html! { li.calm { (styled_icon(tone.icon(), tone.class())) (text) } }
     }
 
-    fn charts(&self, span: SampledSpan) -> Markup {
+    fn charts(&self, span: SampledSpan) -> Html {
         let hours = period::length(self.period).whole_hours();
         let events: i64 = self
             .sources
@@ -281,7 +281,7 @@ impl RelayStatus {
         html! { (received) (attempts) (response_times) }
     }
 
-    fn services(&self, span: SampledSpan) -> Markup {
+    fn services(&self, span: SampledSpan) -> Html {
         let processes = &self.overview.processes;
         let running = processes.iter().filter(|process| process.alive).count() as i64;
         let versions: BTreeSet<&str> = processes

@@ -10,7 +10,7 @@ use crate::ui::plot::{self, Attempts, Axis, Bar, Plot};
 use crate::ui::wording::{duration, grouped, percent};
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::overview::Period;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::ops::Range;
 use time::{Duration, OffsetDateTime};
 
@@ -83,7 +83,7 @@ impl AttemptChart {
             .with_legend(if mean.is_some() { "on average" } else { "" })
     }
 
-    pub fn spark(&self) -> Markup {
+    pub fn spark(&self) -> Html {
         plot::spark_bars(&self.bars, self.axis)
     }
 
@@ -92,7 +92,7 @@ impl AttemptChart {
     }
 
     /// The number of successful deliveries, as a link to them in `list`.
-    pub fn delivered_tile(&self, list: &ListAddress) -> Markup {
+    pub fn delivered_tile(&self, list: &ListAddress) -> Html {
         let (last, words) = match self.period {
             Period::Hour => ("1h", "hour"),
             Period::Day => ("24h", "24 hours"),

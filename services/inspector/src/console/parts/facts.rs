@@ -2,7 +2,7 @@
 //! and `25.99 EUR`.
 
 use crate::ui::wording::grouped;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Formats a fact for a page. An amount of money gets thousands separators.
 pub fn readable_fact(fact: &str) -> String {
@@ -18,7 +18,7 @@ pub struct FactColumns {
     /// All facts except the amount.
     pub about: String,
     /// The last fact if it is a sum of money, and otherwise empty.
-    pub amount: Markup,
+    pub amount: Html,
 }
 
 impl FactColumns {

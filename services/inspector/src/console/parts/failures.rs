@@ -13,7 +13,7 @@ use crate::ui::wording::grouped;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 /// The maximum number of groups that a subscription's page shows. The others are collapsed.
 pub const MAX_EXPANDED_GROUPS: usize = 3;
@@ -37,8 +37,8 @@ pub struct CauseCard<'a> {
     pub location: CardLocation<'a>,
 }
 
-impl Render for CauseCard<'_> {
-    fn render(&self) -> Markup {
+impl ToHtml for CauseCard<'_> {
+    fn append_html_to(&self, output: &mut Output) {
         let groups = &self.failures.groups;
         let open_count = match self.location {
             CardLocation::Page => groups.len().min(MAX_EXPANDED_GROUPS),
@@ -46,7 +46,7 @@ impl Render for CauseCard<'_> {
         };
         let (open, folded) = groups.split_at(open_count);
 
-        html! { @if !groups.is_empty() {
+        output.push(html! { @if !groups.is_empty() {
             section.why.card id="causes" aria-label="Causes" {
                 (self.lines(open))
                 @if !folded.is_empty() {
@@ -58,19 +58,19 @@ impl Render for CauseCard<'_> {
                 } } }
             }
             (findings_link(&self.subscription.id))
-        } }
+        } });
     }
 }
 
 impl CauseCard<'_> {
-    fn lines(&self, groups: &[CountedGroup]) -> Markup {
+    fn lines(&self, groups: &[CountedGroup]) -> Html {
         html! { ol { @for counted in groups { (self.line(counted)) (self.slots(&counted.group)) } } }
     }
 
     /// Renders the slots for findings that follow a group's line. An unwanted slot is hidden
     /// instead of left out, because `findings.js` would otherwise show the group's finding in the
     /// slot of the whole cause.
-    fn slots(&self, group: &FailureGroup) -> Markup {
+    fn slots(&self, group: &FailureGroup) -> Html {
         let cause = group.cause;
         let focus = match self.location {
             CardLocation::Page => None,
@@ -101,7 +101,7 @@ impl CauseCard<'_> {
         matches!(self.location, CardLocation::Workspace { chosen: Some(chosen) } if includes(chosen, group))
     }
 
-    fn line(&self, counted: &CountedGroup) -> Markup {
+    fn line(&self, counted: &CountedGroup) -> Html {
         let group = &counted.group;
         let cause = group.cause;
         let more = if self.failures.is_partial { "+" } else { "" };
@@ -145,7 +145,7 @@ fn includes(selection: &FailureGroup, group: &FailureGroup) -> bool {
 
 /// A hidden link to the findings. `findings.js` loads it, and fills the elements that have
 /// `data-finding-of`.
-pub fn findings_link(subscription: &SubscriptionId) -> Markup {
+pub fn findings_link(subscription: &SubscriptionId) -> Html {
     let path = format!("/subscriptions/{subscription}/findings");
     html! {
         a id="findings-from" href=(path) hidden {}

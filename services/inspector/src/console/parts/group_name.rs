@@ -9,7 +9,7 @@ use crate::push::cause::{ErrorKeys, FailureGroup};
 use crate::push::failure_groups::{OTHER_RESPONSES, headline_of};
 use crate::push::store::deliveries::FailureRow;
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Shown for an error without an example, such as after its deliveries were retried.
 const NO_EXAMPLE: &str = "An error that no recent failure has";
@@ -65,7 +65,7 @@ impl NamedGroup {
     }
 
     /// The group as rows of a list of facts.
-    pub fn facts(&self) -> Vec<(&'static str, Markup)> {
+    pub fn facts(&self) -> Vec<(&'static str, Html)> {
         let cause = self.group.cause.label();
         let errors = html! { @for text in &self.headlines { div { samp { (text) } } } };
 

@@ -10,7 +10,7 @@ use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::Source;
 use hooks_net::remote::is_loopback;
 use hooks_verify::{Preset, ProviderCli, SourceCredential, Verifier, VerifierSettings, presets};
-use maud::{Markup, html};
+use maud::{Html, html};
 use url::Url;
 
 /// The providers that are listed first, in this order.
@@ -40,7 +40,7 @@ pub fn provider_search(
     chosen: Option<&str>,
     fields: impl Fn(Preset) -> String,
     errors: &FormErrors,
-) -> Markup {
+) -> Html {
     let mut providers = providers();
     // Move the chosen provider to the top, so that it is visible without scrolling.
     if let Some(index) = providers
@@ -72,7 +72,7 @@ pub fn provider_search(
 
 /// Renders notes about a provider's webhooks. Empty if its preset has neither setup instructions
 /// nor notes.
-pub fn notes(preset: Preset) -> Markup {
+pub fn notes(preset: Preset) -> Html {
     let notes = preset.notes();
     if preset.setup.is_none() && notes.is_empty() {
         return html! {};
@@ -197,7 +197,7 @@ fn has_public_address(source: &Source) -> bool {
 }
 
 /// Explains how providers can reach a relay that has no public address.
-pub fn public_address_hint(context: &RequestContext, source: &Source) -> Markup {
+pub fn public_address_hint(context: &RequestContext, source: &Source) -> Html {
     if context.state.config.ingest_url.is_some() || has_public_address(source) {
         return html! {};
     }
@@ -212,7 +212,7 @@ pub fn public_address_hint(context: &RequestContext, source: &Source) -> Markup 
 }
 
 /// Explains how to give ingest a public address, and where to configure that address.
-pub fn ways_to_a_public_address(context: &RequestContext) -> Markup {
+pub fn ways_to_a_public_address(context: &RequestContext) -> Html {
     let local_url = local_ingest(context).unwrap_or("http://localhost:8080");
     html! {
         p {

@@ -13,7 +13,7 @@ use crate::ui::wording::{grouped, to_the_second};
 use hooks_core::Timestamp;
 use hooks_inspector_api::overview::Period;
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::ops::Range;
 use time::OffsetDateTime;
 
@@ -167,7 +167,7 @@ impl Bars {
     }
 
     /// Renders the bars as links to `list`, and highlights the period of `filter`.
-    pub fn render(&self, legend: Markup, list: &ListAddress, filter: &EventFilter) -> Markup {
+    pub fn render(&self, legend: Html, list: &ListAddress, filter: &EventFilter) -> Html {
         let peak = self
             .iter()
             .map(|bar| bar.count + bar.failed)
@@ -195,7 +195,7 @@ impl Bars {
         format!("{:.2}%", share * 100.0)
     }
 
-    fn chosen_period(&self, filter: &EventFilter) -> Markup {
+    fn chosen_period(&self, filter: &EventFilter) -> Html {
         let left = filter.from.map_or(0.0, |from| self.axis.share(from));
         let right = filter.until.map_or(1.0, |until| self.axis.share(until));
         let width = Self::percent((right - left).max(0.0));
@@ -203,7 +203,7 @@ impl Bars {
         html! { rect.chosen x=(Self::percent(left)) y="-3" width=(width) height=(HEIGHT + 3.0) {} }
     }
 
-    fn bar(&self, list: &ListAddress, filter: &EventFilter, bar: &Bar, peak: i64) -> Markup {
+    fn bar(&self, list: &ListAddress, filter: &EventFilter, bar: &Bar, peak: i64) -> Html {
         let slot_width = 1.0 / f64::from(self.axis.slots);
         let left = self.axis.share(bar.slot.start);
         let x = Self::percent(left + slot_width * MARGIN);

@@ -10,7 +10,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::list_address::ListAddress;
 use hooks_core::event::delivery::SubscriptionId;
 use hooks_postgres::with_short_lock_timeout;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A few events, with a link to the others.
 pub struct NewestEvents {
@@ -70,7 +70,7 @@ impl NewestEvents {
     }
 
     /// Renders a heading and a card. `histogram` goes above the rows, and may be empty.
-    pub fn render(&self, context: &RequestContext, histogram: Markup) -> Markup {
+    pub fn render(&self, context: &RequestContext, histogram: Html) -> Html {
         let query = self.list.query().to_string();
         let rows = EventRows {
             schemes: &context.state.schemes,

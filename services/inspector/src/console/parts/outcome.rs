@@ -16,7 +16,7 @@ use hooks_inspector_api::push::{
 };
 use hooks_outgoing::handler_error::{headline, is_error, without_markup};
 use hooks_push_api::{ErrorKind, SubscriptionState};
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 use time::OffsetDateTime;
 
 /// How many lines of a response are shown at first, so that Retry stays on a phone's screen.
@@ -57,7 +57,7 @@ pub fn response_text(
 }
 
 /// Renders "Replaced by cms/57", with a link to that event.
-pub fn replaced_by(source: &str, sequence: i64) -> Markup {
+pub fn replaced_by(source: &str, sequence: i64) -> Html {
     html! { "Replaced by " a href=(event_path(source, sequence, "")) { (source) "/" (sequence) } }
 }
 
@@ -79,15 +79,15 @@ pub fn short_response(
 #[derive(Debug)]
 pub struct ResultCard {
     pub tone: Tone,
-    pub title: Markup,
-    pub text: Markup,
-    pub buttons: Markup,
+    pub title: Html,
+    pub text: Html,
+    pub buttons: Html,
     /// What the receiver said.
-    pub response: Markup,
+    pub response: Html,
 }
 
 impl ResultCard {
-    pub fn new(tone: Tone, title: Markup, text: Markup) -> Self {
+    pub fn new(tone: Tone, title: Html, text: Html) -> Self {
         Self {
             tone,
             title,
@@ -97,19 +97,19 @@ impl ResultCard {
         }
     }
 
-    pub fn with_buttons(self, buttons: Markup) -> Self {
+    pub fn with_buttons(self, buttons: Html) -> Self {
         Self { buttons, ..self }
     }
 }
 
-impl Render for ResultCard {
-    fn render(&self) -> Markup {
-        html! { div.failure.calm[self.tone != Tone::Bad] {
+impl ToHtml for ResultCard {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html! { div.failure.calm[self.tone != Tone::Bad] {
             (styled_icon(self.tone.icon(), self.tone.class()))
             div { h3 { (self.title) } p { (self.text) } }
             div.actions { (self.buttons) }
             (self.response)
-        } }
+        } });
     }
 }
 
@@ -166,7 +166,7 @@ pub fn card(detail: &DeliveryDetail) -> ResultCard {
 }
 
 /// Explains a pending or failed delivery.
-fn undelivered_card(detail: &DeliveryDetail, tone: Tone, title: Markup) -> ResultCard {
+fn undelivered_card(detail: &DeliveryDetail, tone: Tone, title: Html) -> ResultCard {
     let delivery = &detail.delivery;
     let is_given_up = delivery.state == DeliveryState::Failed;
     let is_active = delivery.subscription_state == SubscriptionState::Active;
@@ -253,14 +253,14 @@ fn beginning(text: &str) -> String {
 
 /// Renders a response as it was recorded, in a collapsed section. Empty if its preview shows
 /// everything.
-pub fn full_text(response: &str, preview: &str) -> Markup {
+pub fn full_text(response: &str, preview: &str) -> Html {
     html! { @if preview != response.trim() {
         details { summary { "Show all" } pre.small tabindex="0" { (response) } }
     } }
 }
 
 /// Renders the text of an error, if there is one.
-pub fn error_block(text: Option<&str>) -> Markup {
+pub fn error_block(text: Option<&str>) -> Html {
     html! { @if let Some(text) = text {
         @let preview = preview(text);
         @let first_line = preview.lines().next().unwrap_or_default();
@@ -270,7 +270,7 @@ pub fn error_block(text: Option<&str>) -> Markup {
 }
 
 /// Shows administrators a link that turns on the recording of responses, unless it is already on.
-pub fn offer_to_record_responses(context: &RequestContext, subscription: &Subscription) -> Markup {
+pub fn offer_to_record_responses(context: &RequestContext, subscription: &Subscription) -> Html {
     let is_recorded = subscription.records_errors(context.state.config.push.record_error_responses);
 
     html! { @if !is_recorded && context.caller.is_admin() { p.hint {
@@ -287,7 +287,7 @@ fn with_full_stop(text: &str) -> String {
 }
 
 /// Renders the hint that replaces the retry button while the subscription is not active.
-pub fn resume_hint(context: &RequestContext) -> Markup {
+pub fn resume_hint(context: &RequestContext) -> Html {
     if !context.caller.is_admin() {
         return html! { small { "It can be sent when the subscription is resumed." } };
     }
@@ -296,7 +296,7 @@ pub fn resume_hint(context: &RequestContext) -> Markup {
 
 /// Renders the buttons that retry and cancel a delivery. With `is_first`, the retry is the page's
 /// main button. Their URLs carry the list's parameters, so that the user returns to the same list.
-pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -> Markup {
+pub fn buttons(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -> Html {
     let delivery = &detail.delivery;
     let from_event = context.incoming.path.starts_with("/events/");
     let list = ListAddress::of(&context.query);

@@ -11,7 +11,7 @@ use crate::ui::icons::styled_icon;
 use crate::ui::wording::without_scheme;
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_postgres::Connection;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// The caller's own forward results for the listed events whose source has no subscription.
@@ -84,7 +84,7 @@ impl OwnForwardResults {
     }
 
     /// The note beside the tabs, which says that the rows show results from the caller's laptop.
-    pub fn caption(&self) -> Markup {
+    pub fn caption(&self) -> Html {
         let class = if self.is_connected() { "good" } else { "quiet" };
 
         html! { @if !self.results.is_empty() { span.line.end {

@@ -6,10 +6,10 @@ use crate::event_log::schemes::Schemes;
 use crate::event_log::titles::PreviewRow;
 use crate::ui::links::event_path;
 use crate::ui::wording::short_time;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders the row. It opens its event in another tab, so that the form keeps its input.
-pub fn preview_row(schemes: &Schemes, row: &PreviewRow) -> Markup {
+pub fn preview_row(schemes: &Schemes, row: &PreviewRow) -> Html {
     let event = &row.event;
     let FactColumns { about, amount } = FactColumns::of(&row.title.facts);
 

@@ -11,7 +11,7 @@ use crate::ui::wording::{Tone, grouped, prose, time_ago};
 use hooks_inspector_api::problems::{
     NextAction, NextStep, Problem, ProblemKind, Severity, Subject, SubjectKind,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of problems that a list shows at first. The others are collapsed.
 const MAX_LINES: usize = 5;
@@ -40,7 +40,7 @@ pub fn tone(problem: &Problem) -> Tone {
 pub fn attention_list<'a>(
     context: &RequestContext,
     problems: impl IntoIterator<Item = &'a Problem>,
-) -> Markup {
+) -> Html {
     let listed: Vec<&Problem> = problems
         .into_iter()
         .filter(|problem| problem.needs_attention())
@@ -54,7 +54,7 @@ pub fn attention_list<'a>(
 
 /// Like [`attention_list`], but also lists failures that need no attention yet. If there is nothing
 /// to list, shows `all_clear` instead.
-pub fn overview_list(context: &RequestContext, problems: &[Problem], all_clear: Markup) -> Markup {
+pub fn overview_list(context: &RequestContext, problems: &[Problem], all_clear: Html) -> Html {
     let mut listed = Vec::from_iter(problems);
     listed.retain(|problem| problem.needs_attention() || is_brief_failure(problem));
     let urgent = listed
@@ -70,7 +70,7 @@ pub fn overview_list(context: &RequestContext, problems: &[Problem], all_clear: 
     }
 }
 
-fn hidden_heading(total: usize) -> Markup {
+fn hidden_heading(total: usize) -> Html {
     html! { h2.sr {
         (counted(total as i64, "thing"))
         @if total == 1 { " needs attention" } @else { " need attention" }
@@ -78,7 +78,7 @@ fn hidden_heading(total: usize) -> Markup {
 }
 
 /// A line for each of the first few problems, and one that expands to show the others.
-fn collapsed_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Markup {
+fn collapsed_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Html {
     let total = listed.len();
     // Urgent problems and brief failures each have their own limit, so that brief failures never
     // crowd out a problem that needs attention.
@@ -106,7 +106,7 @@ fn collapsed_lines(context: &RequestContext, mut listed: Vec<&Problem>) -> Marku
 
 /// One line of a `ul.problems`. It links to the page of the problem's subject, which has the
 /// details and the advice. The relay's own components have no page, so their lines expand instead.
-fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
+fn short_line(context: &RequestContext, problem: &Problem) -> Html {
     let tone = tone(problem);
     let details = problem.details();
     let tooltip = if details.is_empty() {
@@ -138,7 +138,7 @@ fn short_line(context: &RequestContext, problem: &Problem) -> Markup {
 }
 
 /// The most frequent errors of a problem, shown below its summary.
-fn errors(problem: &Problem) -> Markup {
+fn errors(problem: &Problem) -> Html {
     html! { @if !problem.errors.is_empty() { span.errors {
         @for error in problem.errors.iter().take(MAX_ERRORS) {
             " " b { (grouped(error.count)) }
@@ -169,7 +169,7 @@ fn link_text(problem: &Problem) -> &'static str {
 
 /// A problem with its advice, as a line of a `ul.status-lines`. A problem of the relay itself begins
 /// with the name of the affected component.
-pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
+pub fn line(context: &RequestContext, problem: &Problem) -> Html {
     let subject = &problem.subject;
     let words = html! { span data-problem=(problem.kind) data-subject=(subject.name) {
         @if subject.kind == SubjectKind::Relay { strong { (subject.name) } ": " }
@@ -183,7 +183,7 @@ pub fn line(context: &RequestContext, problem: &Problem) -> Markup {
 }
 
 /// What is wrong, and what to do.
-pub fn text(problem: &Problem) -> Markup {
+pub fn text(problem: &Problem) -> Html {
     html! {
         @if problem.is_about_failures() {
             strong { (prose(problem.summary())) } " " (prose(problem.details())) br;
@@ -196,7 +196,7 @@ pub fn text(problem: &Problem) -> Markup {
     }
 }
 
-fn advice(problem: &Problem) -> Markup {
+fn advice(problem: &Problem) -> Html {
     html! {
         (prose(&problem.next_step.advice))
         @if problem.next_step.action == NextAction::Recover {
@@ -213,18 +213,18 @@ fn path(subject: &Subject) -> Option<String> {
     Some(format!("/sources/{}", encode(subject.source.as_ref()?)))
 }
 
-fn link(path: &str, label: &str) -> Markup {
+fn link(path: &str, label: &str) -> Html {
     html! { a.button href=(path) { (label) } }
 }
 
-fn dismiss_button(step: &NextStep) -> Option<Markup> {
+fn dismiss_button(step: &NextStep) -> Option<Html> {
     let path = format!("/problems/{}/dismiss", step.occurrence_id?);
     Some(confirm::link(&path, "Dismiss", "button"))
 }
 
 /// The button for the problem's next step. None if the caller may not take that step, or if the
 /// subject's page already has such a button.
-fn next_step_button(context: &RequestContext, problem: &Problem) -> Option<Markup> {
+fn next_step_button(context: &RequestContext, problem: &Problem) -> Option<Html> {
     let step = &problem.next_step;
     if problem.kind == ProblemKind::FailedDeliveries {
         let id = problem.subject.subscription_id.as_ref()?;

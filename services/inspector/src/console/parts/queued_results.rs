@@ -11,7 +11,7 @@ use hooks_inspector_api::bulk_replay::{
     BATCH_EVENTS, BatchResults, BusySubscription, ReplayedEvents, ResultCounts,
 };
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 
 /// Events of one source that were queued for a subscription. They are run-length encoded, because
@@ -184,14 +184,14 @@ pub struct OutcomeCard<'a> {
     /// The address of the page without the card.
     pub dismiss: Option<String>,
     /// A link or a note at the end of the legend.
-    pub end: Markup,
+    pub end: Html,
     /// Paragraphs below the legend.
-    pub remarks: Markup,
+    pub remarks: Html,
 }
 
 impl OutcomeCard<'_> {
     /// Renders the card. `counts.js` refreshes a list more often while it has `data-awaited`.
-    pub fn render(&self) -> Markup {
+    pub fn render(&self) -> Html {
         let (sign, title) = self.heading();
 
         html! { section.outcome.card id="outcome" role="status" data-awaited[self.is_sending] {
@@ -207,7 +207,7 @@ impl OutcomeCard<'_> {
     }
 
     /// The icon and the title.
-    fn heading(&self) -> (Markup, String) {
+    fn heading(&self) -> (Html, String) {
         let tally = &self.tally;
         let recipient = match self.recipients[..] {
             [name] => name.to_owned(),
@@ -246,7 +246,7 @@ impl OutcomeCard<'_> {
         (styled_icon("ok", "good"), title)
     }
 
-    fn meter(&self) -> Markup {
+    fn meter(&self) -> Html {
         let tally = &self.tally;
         let share = |count: i64| format!("{:.1}%", 100.0 * count as f64 / tally.total as f64);
 
@@ -259,7 +259,7 @@ impl OutcomeCard<'_> {
         } }
     }
 
-    fn legend(&self) -> Markup {
+    fn legend(&self) -> Html {
         let tally = &self.tally;
         let others = [
             (tally.waiting, "waiting"),

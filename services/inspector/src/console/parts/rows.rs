@@ -17,7 +17,7 @@ use crate::ui::wording::{Tone, short_time, size, took};
 use hooks_inspector_api::events::DeliverySummary;
 use hooks_inspector_api::push::StateWord;
 use hooks_subscribe_api::forward::ForwardError;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::{Duration, OffsetDateTime};
 
 /// How long the relay may need to create the deliveries of a new event.
@@ -51,7 +51,7 @@ pub struct RowResult {
     /// The state in words, for screen readers. Others see the icon.
     pub state: String,
     /// The visible text beside the icon. None for a successful delivery.
-    pub words: Option<Markup>,
+    pub words: Option<Html>,
     /// The CSS class of `words`.
     pub class: &'static str,
 }
@@ -165,7 +165,7 @@ impl RowResult {
         }
     }
 
-    fn text(&self) -> Markup {
+    fn text(&self) -> Html {
         html! { span class={ "result " (self.class) } {
             @match &self.words {
                 Some(words) => { span.sr { (self.state) ": " } (words) },
@@ -176,7 +176,7 @@ impl RowResult {
 }
 
 impl Row<'_> {
-    pub fn render(&self, schemes: &Schemes) -> Markup {
+    pub fn render(&self, schemes: &Schemes) -> Html {
         let result = &self.result;
         let (icon, icon_class) = result.icon;
         let FactColumns { about, amount } = FactColumns::of(self.facts);
@@ -217,7 +217,7 @@ pub struct EventRows<'a> {
 
 impl EventRows<'_> {
     /// Renders the row of one event.
-    pub fn render(&self, event: &EventRow, deliveries: &DeliverySummary) -> Markup {
+    pub fn render(&self, event: &EventRow, deliveries: &DeliverySummary) -> Html {
         let EventRow {
             source, sequence, ..
         } = event;
@@ -258,7 +258,7 @@ impl EventRows<'_> {
 }
 
 /// Renders only the parts of a row that the browser needs to update its forward result.
-pub fn forward_result_update(own: &OwnResult) -> Markup {
+pub fn forward_result_update(own: &OwnResult) -> Html {
     let result = RowResult::of_forwarder(own);
     let (icon, icon_class) = result.icon;
 

@@ -3,7 +3,7 @@
 use crate::event_log::schemes::Schemes;
 use crate::ui::icons::icon;
 use hooks_inspector_api::sources::Source;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The kinds of providers that have their own icon, each with its presets.
 const KINDS: [(&str, &[&str]); 3] = [
@@ -51,12 +51,12 @@ const KINDS: [(&str, &[&str]); 3] = [
 ];
 
 /// Renders the icon for the source's kind of provider, or a lightning bolt for any other source.
-pub fn source_tile(schemes: &Schemes, source: &str) -> Markup {
+pub fn source_tile(schemes: &Schemes, source: &str) -> Html {
     tile(source_icon(schemes, source))
 }
 
 /// The tile with the icon of this name.
-pub fn tile(icon_name: &str) -> Markup {
+pub fn tile(icon_name: &str) -> Html {
     html! { span class={ "tile " (icon_name) } { (icon(icon_name)) } }
 }
 

@@ -24,7 +24,7 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::overview::{Period, Point};
 use hooks_inspector_api::problems::Problem;
 use hooks_inspector_api::sources::{Listener, Source, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::HashMap;
 use std::ops::Range;
 
@@ -86,7 +86,7 @@ pub struct Wiring<'a> {
 pub struct WiringTarget {
     /// The CSS class of the wire that leads to it.
     pub wire: &'static str,
-    pub row: Markup,
+    pub row: Html,
 }
 
 impl<'a> Wiring<'a> {
@@ -224,7 +224,7 @@ impl<'a> Wiring<'a> {
         context: &RequestContext,
         problem: Option<&Problem>,
         targets: &[WiringTarget],
-    ) -> Markup {
+    ) -> Html {
         let name = &self.source.name;
 
         html! { div.wiring.long[targets.len() > MAX_CENTRED_TARGETS] {
@@ -247,7 +247,7 @@ impl<'a> Wiring<'a> {
 }
 
 /// Renders the card around the wirings in `content`, with the headings of the targets' columns.
-pub fn card([target, first_number, second_number, status]: [&str; 4], content: Markup) -> Markup {
+pub fn card([target, first_number, second_number, status]: [&str; 4], content: Html) -> Html {
     html! { section.wirings.card aria-label="Sources and their subscriptions" {
         div.wiring.wiring-head aria-hidden="true" {
             p.line { span { "Source" } span.end { "Events" } }
@@ -281,7 +281,7 @@ impl PageNumber {
     }
 
     /// Says how long the list is, and links to the neighbouring pages.
-    pub fn summary(self, context: &RequestContext, total: i64, noun: &str) -> Markup {
+    pub fn summary(self, context: &RequestContext, total: i64, noun: &str) -> Html {
         let Range { start, end } = self.positions();
         let query = context.query.only(&["source", "span"]);
         let link = |page: i64| {
@@ -322,7 +322,7 @@ impl StatusCell<'_> {
 
     /// Renders the cell. If `subject`, the name of the source or subscription, is given, the cell
     /// also gets the problem's kind as an attribute and its message as a tooltip.
-    pub fn render(&self, subject: Option<&str>) -> Markup {
+    pub fn render(&self, subject: Option<&str>) -> Html {
         let icon_colour = if self.tone == Tone::Good { "good" } else { "" };
         let (kind, tooltip) = match (subject, self.problem) {
             (None, _) => (None, None),
@@ -343,7 +343,7 @@ impl StatusCell<'_> {
 }
 
 /// Says who sends the events of a source, and when the last event arrived.
-fn sender_and_age(source: &Source) -> Markup {
+fn sender_and_age(source: &Source) -> Html {
     let sender = match source.verifier.as_deref() {
         Some("publish") => Some("Your application"),
         Some(_) => Some(provider_name(source).unwrap_or("Custom")),
@@ -453,7 +453,7 @@ fn listener(context: &RequestContext, listener: &Listener) -> WiringTarget {
 }
 
 /// The cell that takes the place of the targets if a source has none.
-pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
+pub fn no_subscription(context: &RequestContext, source: &Source) -> Html {
     html! { span.quiet {
         "No subscription"
         @if context.caller.is_admin() && source.status != SourceStatus::Deleted {
@@ -467,7 +467,7 @@ pub fn no_subscription(context: &RequestContext, source: &Source) -> Markup {
 
 /// Draws a wire from the source to each target. The first target is the most urgent, so its wire is
 /// drawn on top.
-fn wires(targets: &[WiringTarget]) -> Markup {
+fn wires(targets: &[WiringTarget]) -> Html {
     let height = ROW_HEIGHT * targets.len();
     let is_long = targets.len() > MAX_CENTRED_TARGETS;
     let start = if is_long { ROW_HEIGHT / 2 } else { height / 2 };

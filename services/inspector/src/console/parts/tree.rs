@@ -9,7 +9,7 @@ use hooks_core::Timestamp;
 use hooks_filter::{Field, Filter, Node};
 use hooks_push_api::OrderingKey;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use time::OffsetDateTime;
@@ -39,13 +39,13 @@ const TIME_WORDS: &str = "after anchor arrival at attempt before created date da
     timestamp ts until updated";
 
 /// Renders JSON, or returns None if it is too large for a tree.
-pub fn show(root: Node<'_>) -> Option<Markup> {
+pub fn show(root: Node<'_>) -> Option<Html> {
     show_decoded(root, root)
 }
 
 /// Like [`show`], for decoded JSON. `sent` is the original, and `root` is the same JSON with some
 /// strings decoded. Filters can't look into those strings, so the lines within them have no path.
-pub fn show_decoded<'a>(root: Node<'a>, sent: Node<'a>) -> Option<Markup> {
+pub fn show_decoded<'a>(root: Node<'a>, sent: Node<'a>) -> Option<Html> {
     if count_values(root) > MAX_VALUES {
         return None;
     }
@@ -102,11 +102,11 @@ impl<'a> JsonLine<'a> {
 
     /// Spaces that indent the line when it is copied. On screen, the style sheet does the
     /// indenting, so that wrapped lines stay indented.
-    fn indent(&self) -> Markup {
+    fn indent(&self) -> Html {
         html! { @if self.depth > 0 { span.indent { ("  ".repeat(self.depth)) } } }
     }
 
-    fn start(&self) -> Markup {
+    fn start(&self) -> Html {
         html! { (self.indent()) @if let Some(name) = &self.name { span.k { (long_text(&quoted(name))) } ": " } }
     }
 
@@ -126,7 +126,7 @@ struct TreeRenderer {
 
 impl TreeRenderer {
     /// Renders a value and everything inside it.
-    fn lines(&mut self, line: &JsonLine<'_>) -> Markup {
+    fn lines(&mut self, line: &JsonLine<'_>) -> Html {
         let parent_length = self.members.len();
         self.members.extend(line.name.clone());
 
@@ -139,7 +139,7 @@ impl TreeRenderer {
         markup
     }
 
-    fn container(&mut self, line: &JsonLine<'_>) -> Markup {
+    fn container(&mut self, line: &JsonLine<'_>) -> Html {
         let children = line.children();
         let (open, close, noun, always_open_depth) = if line.value.is_object() {
             ('{', '}', "field", SUBJECT_DEPTH)
@@ -165,7 +165,7 @@ impl TreeRenderer {
         } }
     }
 
-    fn leaf(&mut self, line: &JsonLine<'_>) -> Markup {
+    fn leaf(&mut self, line: &JsonLine<'_>) -> Html {
         let json = leaf_json(line.value);
         // A string, a number, or a word such as `null`.
         let class = match json.as_bytes().first() {
@@ -258,7 +258,7 @@ fn names_time(name: &str) -> bool {
 }
 
 /// The date beside a Unix time. The style sheet displays it, so that it isn't copied with the JSON.
-fn date(at: OffsetDateTime) -> Markup {
+fn date(at: OffsetDateTime) -> Html {
     let format = format_description!(
         "[day padding:none] [month repr:short] [year], [hour]:[minute]:[second] UTC"
     );

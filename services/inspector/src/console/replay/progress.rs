@@ -21,7 +21,7 @@ use hooks_inspector_api::bulk_replay::{
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -191,7 +191,7 @@ async fn recipients(
 }
 
 /// Names the subscriptions that get the events, and says which of them must be resumed first.
-fn recipient_facts(subscriptions: &[Subscription], progress: &ReplayProgress) -> Markup {
+fn recipient_facts(subscriptions: &[Subscription], progress: &ReplayProgress) -> Html {
     html! { @for subscription in subscriptions {
         dt { "To" }
         dd {
@@ -282,12 +282,12 @@ async fn progress_page(
     ))
 }
 
-fn range_fact(address: &ListAddress, range: EventRange) -> Markup {
+fn range_fact(address: &ListAddress, range: EventRange) -> Html {
     let source = address.get(Param::Source).unwrap_or_default();
     html! { dt { "Range" } dd { (source) "/" (range.first) ".." (range.last) } }
 }
 
-fn controls(label: &str) -> Markup {
+fn controls(label: &str) -> Html {
     html! {
         p { "Keep this page open until the end. Queued events are sent even if you stop." }
         p data-notice role="status" {}
@@ -296,7 +296,7 @@ fn controls(label: &str) -> Markup {
 }
 
 /// Describes the search that selected the events.
-fn search_facts(address: &ListAddress) -> Result<Markup, Error> {
+fn search_facts(address: &ListAddress) -> Result<Html, Error> {
     let facts = filter_facts(address)?;
 
     Ok(html! {
@@ -305,7 +305,7 @@ fn search_facts(address: &ListAddress) -> Result<Markup, Error> {
     })
 }
 
-fn totals_text(totals: &ReplayTotals) -> Markup {
+fn totals_text(totals: &ReplayTotals) -> Html {
     html! {
         (counted(i64::from(totals.queued), "event")) "."
         @if totals.filtered_out > 0 {
@@ -320,7 +320,7 @@ fn outcome_card(
     progress: &ReplayProgress,
     latest: &QueuedResults,
     recipients: &[Subscription],
-) -> Markup {
+) -> Html {
     let names = recipients.iter().map(|one| one.settings.name.as_str());
     let remarks = html! {
         @for batch in &latest.batches {

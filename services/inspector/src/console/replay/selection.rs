@@ -6,7 +6,7 @@ use crate::ui::list_address::{ListAddress, Param};
 use crate::ui::wording::date_time;
 use hooks_inspector_api::bulk_replay::{BATCH_EVENTS, BulkReplay, EventRange};
 use hooks_inspector_api::events::SearchQuery;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The maximum number of events that can be ticked. Their names, such as `orders/17`, must fit into
 /// a form of 64 KiB.
@@ -70,7 +70,7 @@ pub(super) fn search_request(address: &ListAddress) -> Result<BulkReplay, Error>
 }
 
 /// The event type and the time period that the list is filtered by, as labelled values for a page.
-pub(super) fn filter_facts(address: &ListAddress) -> Result<Vec<(&'static str, Markup)>, Error> {
+pub(super) fn filter_facts(address: &ListAddress) -> Result<Vec<(&'static str, Html)>, Error> {
     let mut facts = Vec::new();
     if let Some(name) = address.get(Param::Type) {
         facts.push(("Type", html! { code { (name) } }));

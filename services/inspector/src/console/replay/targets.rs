@@ -9,7 +9,7 @@ use hooks_inspector_api::bulk_replay::ReplayTotals;
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::Debounce;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::HashMap;
 
 /// What each subscription would get, according to a dry run. Empty if there was no dry run.
@@ -77,7 +77,7 @@ impl Forecasts {
 }
 
 /// Says which search has found the events, and that a replay can send duplicates.
-pub fn consequence(search: Option<&str>, is_one_event: bool) -> Markup {
+pub fn consequence(search: Option<&str>, is_one_event: bool) -> Html {
     let (they_match, them) = if is_one_event {
         ("It matches", "it")
     } else {
@@ -105,7 +105,7 @@ pub struct TargetChoices<'a> {
 
 /// The fields that choose who receives the events. Only operators and administrators may send
 /// events to subscriptions.
-pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Markup {
+pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Html {
     let subscriptions = choices.subscriptions;
     let default_id = choices.preselected.map(|subscription| &subscription.id);
     let offers_push = context.caller.is_operator() && !subscriptions.is_empty();
@@ -150,7 +150,7 @@ pub fn target_fields(context: &RequestContext, choices: TargetChoices<'_>) -> Ma
     }
 }
 
-fn pick(value: &str, name: &str, remarks: &Markup, is_checked: bool) -> Markup {
+fn pick(value: &str, name: &str, remarks: &Html, is_checked: bool) -> Html {
     html! { label {
         input type="radio" name="to" value=(value) checked[is_checked] required;
         b.cut title=(name) { (name) } " " (remarks)
@@ -159,7 +159,7 @@ fn pick(value: &str, name: &str, remarks: &Markup, is_checked: bool) -> Markup {
 
 /// What a choice gets. While "Ignore its filter" is selected, CSS shows `unfiltered` instead, unless
 /// that is empty.
-fn remarks(usual: &str, unfiltered: &str) -> Markup {
+fn remarks(usual: &str, unfiltered: &str) -> Html {
     html! {
         @if !usual.is_empty() {
             span.quiet.end.cut.if-filtered[!unfiltered.is_empty()] title=(usual) { (usual) }
@@ -172,7 +172,7 @@ fn remarks(usual: &str, unfiltered: &str) -> Markup {
 
 /// Warns about subscriptions with `debounce`, where a replayed old event can arrive after a newer
 /// event and so overwrite newer state. Empty if there are none.
-fn resend_warning(subscriptions: &[Subscription]) -> Markup {
+fn resend_warning(subscriptions: &[Subscription]) -> Html {
     let names: Vec<&str> = subscriptions
         .iter()
         .filter(|subscription| subscription.settings.debounce.is_some())

@@ -24,7 +24,7 @@ use hooks_core::FieldError;
 use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::sources::{NewSource, SourceSettings};
 use hooks_verify::{ExtraKey, Preset, preset, presets, unknown_preset};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value, json};
 
 pub const RESTORE_HINT: &str =
@@ -41,7 +41,7 @@ pub fn page(context: &RequestContext) -> Response {
 }
 
 /// Links to the providers' sections in the guide, which say what to write into `hooks.yaml`.
-fn provider_links() -> Markup {
+fn provider_links() -> Html {
     html! { div.card {
         p {
             "This relay reads its sources only from " code { "hooks.yaml" } ". "
@@ -240,7 +240,7 @@ pub fn form(context: &RequestContext, values: &Pairs, error: Option<&Error>) -> 
 }
 
 /// Shows the chosen provider, the URL that it will get, and what to know about it.
-fn effect(context: &RequestContext, values: &Pairs) -> Markup {
+fn effect(context: &RequestContext, values: &Pairs) -> Html {
     let chosen = values.get("verifier").and_then(preset);
     let sender = FlowEnd {
         icon: chosen.map_or("globe", |preset| preset_icon(preset.name)),
@@ -290,7 +290,7 @@ fn source_name(values: &Pairs) -> Option<String> {
     }
 }
 
-fn scheme_field(errors: &FormErrors) -> Markup {
+fn scheme_field(errors: &FormErrors) -> Html {
     let field = Field::new("scheme", "Verifier")
         .hint("In YAML, as in hooks.yaml.")
         .placeholder("type: hmac\nsignature: header:X-Acme-Signature\nsigned: \"{body}\"")
@@ -302,7 +302,7 @@ fn scheme_field(errors: &FormErrors) -> Markup {
     }
 }
 
-fn provider_field(context: &RequestContext, values: &Pairs, errors: &FormErrors) -> Markup {
+fn provider_field(context: &RequestContext, values: &Pairs, errors: &FormErrors) -> Html {
     // The list doesn't offer synonyms, so for a synonym, select the original preset.
     let chosen_name = values.get("verifier").map(|name| {
         let synonym = preset(name).filter(|preset| preset.is_synonym);
@@ -317,7 +317,7 @@ fn provider_field(context: &RequestContext, values: &Pairs, errors: &FormErrors)
 }
 
 /// The fields that only some providers need.
-fn extra_fields(values: &Pairs, errors: &FormErrors) -> Markup {
+fn extra_fields(values: &Pairs, errors: &FormErrors) -> Html {
     let mut keys: Vec<&ExtraKey> = Vec::new();
     for key in presets().flat_map(extra_keys) {
         if keys.iter().all(|earlier| earlier.name != key.name) {
@@ -344,7 +344,7 @@ fn extra_fields(values: &Pairs, errors: &FormErrors) -> Markup {
     }
 }
 
-fn extra_field(key: &ExtraKey, values: &Pairs, errors: &FormErrors) -> Markup {
+fn extra_field(key: &ExtraKey, values: &Pairs, errors: &FormErrors) -> Html {
     let mut hint = key.text.clone();
     if key.is_list() {
         hint.push_str(" Separate several with commas.");
@@ -373,7 +373,7 @@ pub fn text_field(
     hint: &str,
     values: &Pairs,
     errors: &FormErrors,
-) -> Markup {
+) -> Html {
     Field::new(name, label)
         .hint(hint)
         .value(values.get(name).unwrap_or_default())

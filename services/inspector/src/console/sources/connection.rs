@@ -22,7 +22,7 @@ use hooks_ingest_api::recovery::Recovery;
 use hooks_input::duration::ExactDuration;
 use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::sources::{Handshake, ManagedBy, RejectedRequest, Source, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// The "Connection" panel on a source's page. It holds only what the caller may see.
@@ -60,7 +60,7 @@ impl<'a> ConnectionPanel<'a> {
         })
     }
 
-    pub fn render(&self) -> Markup {
+    pub fn render(&self) -> Html {
         let (context, source) = (self.context, self.source);
         let is_admin = context.caller.is_admin();
         let is_built_in = source.name == SYSTEM_SOURCE;
@@ -92,7 +92,7 @@ impl<'a> ConnectionPanel<'a> {
     }
 
     /// The address to enter at the provider, or to which an application publishes.
-    fn address(&self) -> Markup {
+    fn address(&self) -> Html {
         let (context, name) = (self.context, &self.source.name);
         let is_published = context.state.is_published(name);
         let url = match &self.source.url {
@@ -115,7 +115,7 @@ impl<'a> ConnectionPanel<'a> {
         }
     }
 
-    fn rejected(&self) -> Markup {
+    fn rejected(&self) -> Html {
         let name = &self.source.name;
 
         html! {
@@ -137,7 +137,7 @@ impl<'a> ConnectionPanel<'a> {
 
     /// A collapsed list of the handshakes with which the provider has checked the endpoint, and the
     /// status of the secret if a handshake has delivered it.
-    fn handshake_fold(&self) -> Markup {
+    fn handshake_fold(&self) -> Html {
         let scheme = self.context.state.schemes.get(&self.source.name);
         let expects_handshakes = scheme.is_some_and(|scheme| !scheme.handshakes.is_empty());
         if !expects_handshakes && self.captured.is_none() && self.handshakes.is_empty() {
@@ -162,7 +162,7 @@ impl<'a> ConnectionPanel<'a> {
         } }
     }
 
-    fn captured_secret(&self, secret: &CapturedSecret) -> Markup {
+    fn captured_secret(&self, secret: &CapturedSecret) -> Html {
         let now = OffsetDateTime::now_utc();
         let renewable_until = secret.renewable_until.filter(|until| *until > now);
 
@@ -182,7 +182,7 @@ impl<'a> ConnectionPanel<'a> {
     }
 }
 
-fn signature(source: &Source) -> Markup {
+fn signature(source: &Source) -> Html {
     html! {
         @for check in &source.checks { div { (prose(check)) } }
         @if source.verifier.is_some() { small { (protection_text(source)) } }
@@ -212,7 +212,7 @@ fn retention_text(retention: &str) -> String {
 }
 
 /// Says where the source is defined, and so where to change it.
-fn management(source: &Source) -> Markup {
+fn management(source: &Source) -> Html {
     if source.name == SYSTEM_SOURCE {
         return html! { "By hooks, which stores its own events here" };
     }
@@ -233,7 +233,7 @@ fn management(source: &Source) -> Markup {
 
 /// A status line for a source that gets its secret from the provider's first handshake. It says
 /// until when that handshake is accepted, or that the time has run out.
-pub fn first_handshake(context: &RequestContext, source: &str, until: OffsetDateTime) -> Markup {
+pub fn first_handshake(context: &RequestContext, source: &str, until: OffsetDateTime) -> Html {
     if until > OffsetDateTime::now_utc() {
         let words = html! {
             "The provider's handshake is accepted until " (date_and_age(until)) "."
@@ -254,7 +254,7 @@ fn accept_secret_path(source: &str) -> String {
     format!("{}/accept-secret", path(source))
 }
 
-fn accept_secret_link(source: &str) -> Markup {
+fn accept_secret_link(source: &str) -> Html {
     confirm::link(&accept_secret_path(source), "Accept a new secret", "button")
 }
 

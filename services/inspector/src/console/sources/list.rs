@@ -19,7 +19,7 @@ use crate::ui::wording::grouped;
 use hooks_inspector_api::overview::{Period, Rejections};
 use hooks_inspector_api::problems::{Problem, ProblemKind, ProblemQuery};
 use hooks_inspector_api::sources::{Source, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
     let is_admin = context.caller.is_admin();
@@ -133,7 +133,7 @@ fn summary(
     WiringTarget { wire, row }
 }
 
-fn rejected_count(rejected: &[Rejections], source: &Source) -> Markup {
+fn rejected_count(rejected: &[Rejections], source: &Source) -> Html {
     let Some(recent) = rejected.iter().find(|recent| recent.source == source.name) else {
         return html! { span.num.quiet { "0" span.sr { " rejected" } } };
     };

@@ -25,7 +25,7 @@ use hooks_inspector_domain::store::recovery::FINISHED_WITHIN;
 use hooks_inspector_domain::versions::Versions;
 use hooks_verify::Preset;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
@@ -53,14 +53,14 @@ fn section_path(name: &str) -> String {
 
 /// A link to the "Recovery" row of the source's page. None if the provider doesn't support
 /// recovery.
-pub fn link(context: &RequestContext, name: &str) -> Option<Markup> {
+pub fn link(context: &RequestContext, name: &str) -> Option<Html> {
     let provider = provider(context, name)?;
     Some(html! { a href=(section_path(name)) { "Ask " (provider.title) " for missed events" } })
 }
 
 /// The "Recovery" row of the source's page. `recovery` is None if recovery is off, or if the caller
 /// is only a member.
-pub fn fact(context: &RequestContext, source: &Source, recovery: Option<&Recovery>) -> Markup {
+pub fn fact(context: &RequestContext, source: &Source, recovery: Option<&Recovery>) -> Html {
     let Some(provider) = provider(context, &source.name) else {
         return html! {};
     };
@@ -91,7 +91,7 @@ fn request_path(name: &str) -> String {
 
 /// The row of the settings page that turns recovery on or changes it. `recovery` is None while
 /// recovery is off.
-pub fn option(source: &Source, recovery: Option<&Recovery>) -> Markup {
+pub fn option(source: &Source, recovery: Option<&Recovery>) -> Html {
     let form = form_path(&source.name);
     let Some(recovery) = recovery else {
         return html! { div.option { span { b { "Off" } } (confirm::link(&form, "Turn on", "button")) } };
@@ -116,7 +116,7 @@ pub fn option(source: &Source, recovery: Option<&Recovery>) -> Markup {
 }
 
 /// Shows the last scheduled run, the last run that a user requested, and a link to request a run.
-fn runs(source: &Source, provider: Preset, recovery: &Recovery) -> Markup {
+fn runs(source: &Source, provider: Preset, recovery: &Recovery) -> Html {
     let unanswered_since = match (recovery.requested_at, recovery.result_at) {
         (Some(requested_at), Some(result_at)) if result_at.0 >= requested_at.0 => None,
         (requested_at, _) => requested_at,
@@ -148,7 +148,7 @@ fn runs(source: &Source, provider: Preset, recovery: &Recovery) -> Markup {
     } }
 }
 
-fn outcome(report: &RecoveryReport) -> Markup {
+fn outcome(report: &RecoveryReport) -> Html {
     html! {
         @if report.stopped.is_some() && !report.continues { (status(Tone::Bad, "Failed")) " " }
         @if report.stopped.is_none() || report.sent > 0 { (report.summary()) ". " }
@@ -305,7 +305,7 @@ fn stored_values(edit: &Edit) -> Pairs {
     SETTINGS.into_iter().map(field).collect()
 }
 
-fn github_fields(values: &Pairs, errors: &FormErrors) -> Markup {
+fn github_fields(values: &Pairs, errors: &FormErrors) -> Html {
     let field = |name, label, hint| text_field(name, label, hint, values, errors);
     let repository_hint = "For example acme/shop. Or fill in one of the next two fields.";
     let hook_hint = "The number at the end of the webhook's page. An app has none.";
@@ -320,7 +320,7 @@ fn github_fields(values: &Pairs, errors: &FormErrors) -> Markup {
     }
 }
 
-fn fields(source: &Source, provider: Preset, values: &Pairs, errors: &FormErrors) -> Markup {
+fn fields(source: &Source, provider: Preset, values: &Pairs, errors: &FormErrors) -> Html {
     let is_github = provider.name == "github";
     let key = secret_form::field(
         "key",

@@ -19,7 +19,7 @@ use hooks_inspector_api::overview::Rejections;
 use hooks_inspector_api::sources::RejectedRequest;
 use hooks_verify::Locations;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::{Duration, OffsetDateTime};
 
 /// A table of the causes of rejections, for one source or for all. Each row explains the newest
@@ -28,7 +28,7 @@ pub fn cause_table(
     context: &RequestContext,
     source: Option<&str>,
     causes: &[RejectionCause],
-) -> Markup {
+) -> Html {
     html! { div.card.scroll { table.records {
         thead { tr {
             th { "Cause" } th { "Source" }
@@ -70,7 +70,7 @@ pub(super) async fn rejected_today(context: &RequestContext) -> Result<Vec<Rejec
 }
 
 /// A table of the requests that were rejected with one verdict, such as `bad_signature`.
-pub fn request_table(source: Option<&str>, verdict: &str, requests: &[RejectedRequest]) -> Markup {
+pub fn request_table(source: Option<&str>, verdict: &str, requests: &[RejectedRequest]) -> Html {
     let all_causes = match source {
         Some(source) => ListAddress::of_source(source).at("/rejected"),
         None => "/rejected".to_owned(),
@@ -116,7 +116,7 @@ fn cause_path(rejection: &RejectedRequest) -> String {
 
 /// Says why a request was rejected. If there are several reasons, it shows the first, which is the
 /// most helpful.
-pub(super) fn explanation(rejection: &RejectedRequest) -> Markup {
+pub(super) fn explanation(rejection: &RejectedRequest) -> Html {
     html! {
         @match rejection.reasons.first() {
             Some(first) => (sentence(first)),
@@ -240,7 +240,7 @@ fn advice(source: Option<&Source>, verdict: &str) -> String {
 }
 
 /// The steps after a rejection: fix the cause, check the fix, and get the event again.
-fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Markup {
+fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Html {
     let source = context.state.source(&rejection.source);
     let is_managed = source.is_some_and(|source| source.managed.is_some());
     let provider = provider_title(source);
@@ -274,7 +274,7 @@ fn facts(
     source: &str,
     rejection: &RejectedRequest,
     request: &RequestContent,
-) -> Markup {
+) -> Html {
     html! {
         h2 { "Request" }
         div.card { dl.facts {
@@ -292,7 +292,7 @@ fn facts(
     }
 }
 
-fn headers(context: &RequestContext, source: &str, request: &RequestContent) -> Markup {
+fn headers(context: &RequestContext, source: &str, request: &RequestContent) -> Html {
     let schemes = &context.state.schemes;
     let headers = schemes.shown_headers(source, &request.target, &request.headers);
 
@@ -314,7 +314,7 @@ fn headers(context: &RequestContext, source: &str, request: &RequestContent) -> 
 ///
 /// Images are shown as bytes, because no route serves the body of a rejected request, so an `img`
 /// element couldn't load it.
-fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Markup {
+fn body_card(rejection: &RejectedRequest, request: &RequestContent) -> Html {
     let stored = bytes::Bytes::copy_from_slice(&request.body);
     let body = DisplayedBody::read(&request.headers, &stored, None, &Locations::default());
 

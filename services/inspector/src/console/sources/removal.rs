@@ -14,14 +14,14 @@ use crate::ui::form_errors::form_again;
 use crate::ui::layout::status_line;
 use crate::ui::wording::{Tone, grouped, prose};
 use hooks_inspector_api::sources::{ManagedBy, NewSource, Source, SourceSettings, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What deleting does to a managed source that hooks.yaml overrides.
 const OVERRIDDEN: &str = "The settings and secrets of the managed source are erased. The source \
     in hooks.yaml continues unchanged.";
 
 /// The row of the settings page that offers to delete the source.
-pub fn option(source: &Source) -> Markup {
+pub fn option(source: &Source) -> Html {
     let (title, effect) = if source.overrides_managed {
         ("Delete the overridden source", OVERRIDDEN)
     } else {
@@ -73,7 +73,7 @@ pub(crate) async fn confirm(context: RequestContext) -> Result<Response, Error> 
     Ok(confirmation.respond(&context))
 }
 
-fn consequence(source: &Source) -> Markup {
+fn consequence(source: &Source) -> Html {
     html! {
         @if let Some(name) = provider_name(source) {
             (name) "'s webhooks will get 404, and " (name) " may then disable the endpoint."
@@ -83,7 +83,7 @@ fn consequence(source: &Source) -> Markup {
     }
 }
 
-fn facts(source: &Source) -> Vec<(&'static str, Markup)> {
+fn facts(source: &Source) -> Vec<(&'static str, Html)> {
     let subscriptions = match source.subscriptions {
         0 => "None".to_owned(),
         1 => "Its subscription finishes its backlog".to_owned(),
@@ -108,7 +108,7 @@ pub(crate) async fn delete(context: RequestContext) -> Result<Response, Error> {
 
 /// The status line (an item of `ul.status-lines`) for a source that was deleted, or removed from
 /// hooks.yaml.
-pub fn deleted_line(context: &RequestContext, source: &Source) -> Markup {
+pub fn deleted_line(context: &RequestContext, source: &Source) -> Html {
     let can_restore = is_editable(context, source);
     let words = html! {
         @match (&source.status_reason, source.managed_by) {

@@ -13,11 +13,11 @@ use crate::ui::form_errors::{FormErrors, form_again};
 use crate::ui::icons::icon;
 use crate::ui::wording::date_and_age;
 use hooks_inspector_api::sources::{Source, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The row of the settings page that offers to rotate the secret. If the source has no secret yet,
 /// the row links to the setup guide instead.
-pub fn option(source: &Source) -> Markup {
+pub fn option(source: &Source) -> Html {
     let here = path(&source.name);
     if source.status == SourceStatus::NeedsSecret {
         return html! { div.option {

@@ -11,7 +11,7 @@ use crate::ui::list_address::ListAddress;
 use crate::ui::wording::prose;
 use hooks_inspector_api::sources::{NewSourceSecret, Source, SourceStatus};
 use hooks_verify::{Preset, SecretOrigin};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 /// How a source can get its secret.
@@ -58,7 +58,7 @@ pub fn form(
     source: &Source,
     options: SecretOptions,
     errors: &FormErrors,
-) -> Markup {
+) -> Html {
     let is_first = source.status == SourceStatus::NeedsSecret;
 
     html! { form.stack.secret-form method="post" action=(format!("{}/secret", path(&source.name))) {
@@ -73,7 +73,7 @@ pub fn form(
 
 /// The field for the new secret and, for a rotation, the choice of when the previous secret
 /// expires.
-pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> Markup {
+pub fn fields(source: &Source, options: SecretOptions, errors: &FormErrors) -> Html {
     let is_first = source.status == SourceStatus::NeedsSecret;
     let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
 
@@ -102,7 +102,7 @@ pub fn example(source: &Source) -> &'static str {
 }
 
 /// The button that lets the relay generate the secret. Empty if the relay can't generate it.
-pub fn generate_button(options: SecretOptions, class: &str) -> Markup {
+pub fn generate_button(options: SecretOptions, class: &str) -> Html {
     html! { @if options.can_generate {
         button class=(class) name="generate_secret" value="1" { "Generate a secret" }
     } }
@@ -112,7 +112,7 @@ pub fn generate_button(options: SecretOptions, class: &str) -> Markup {
 ///
 /// If the provider has never sent a verified event, the previous secret is probably wrong, so the
 /// default is to end it at once.
-fn overlap_choice(source: &Source, errors: &FormErrors) -> Markup {
+fn overlap_choice(source: &Source, errors: &FormErrors) -> Html {
     let has_worked = source.last_provider_sequence.is_some();
     let overlaps = errors.is_chosen("previous", "overlap", has_worked);
     let cancel_path =

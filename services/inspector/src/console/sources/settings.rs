@@ -22,7 +22,7 @@ use hooks_inspector_api::ErrorCode;
 use hooks_inspector_api::sources::{Source, SourceChange, SourceStatus};
 use hooks_inspector_domain::versions::Versions;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 
 /// The field with which the user confirms that stored events expire.
@@ -383,7 +383,7 @@ fn page(
         .errors(context, error.filter(|error| !is_question(error)))
         .rename("secrets", "secret");
     let name = &source.name;
-    let card = |option: Markup| html! { div.options.card { (option) } };
+    let card = |option: Html| html! { div.options.card { (option) } };
     let mut parts = Vec::new();
 
     if let Some(options) = SecretOptions::of(context, source) {
@@ -427,7 +427,7 @@ fn page(
     detail(context, (name, &path(name)), &title, content)
 }
 
-fn section(title: &str, purpose: &str, card: Markup) -> Markup {
+fn section(title: &str, purpose: &str, card: Html) -> Html {
     html! { section.setting id=(title.to_lowercase()) {
         header { h2 { (title) } p.quiet { (purpose) } }
         (card)
@@ -441,7 +441,7 @@ fn form(
     edit: &Edit,
     errors: &FormErrors,
     loss: Option<&Error>,
-) -> Markup {
+) -> Html {
     let (common, rare) = sections(source);
     let is_flag = |setting: &&Setting| matches!(setting.kind, FieldKind::Flag { .. });
     let (flags, texts): (Vec<&Setting>, Vec<&Setting>) = common.iter().partition(is_flag);
@@ -478,7 +478,7 @@ fn form(
 }
 
 /// The fields with which a source keeps its secret when its verifier changes, or gives it up.
-fn new_verifier_fields(errors: &FormErrors, loss: Option<&Error>) -> Markup {
+fn new_verifier_fields(errors: &FormErrors, loss: Option<&Error>) -> Html {
     let hint = "Only if you change the verifier. Secrets are bound to it, so enter the secret, \
                 and any verify token, again.";
 
@@ -504,7 +504,7 @@ fn common_field(
     setting: &Setting,
     edit: &Edit,
     errors: &FormErrors,
-) -> Markup {
+) -> Html {
     let stored_text = setting.kind.write(edit.stored(setting.name));
     let field = Field::new(setting.name, setting.label).value(&stored_text);
     if setting.name != "retention" {
@@ -528,7 +528,7 @@ fn common_field(
     field.hint(&hint).placeholder(placeholder).input(errors)
 }
 
-fn rare_field(setting: &Setting, edit: &Edit, errors: &FormErrors) -> Markup {
+fn rare_field(setting: &Setting, edit: &Edit, errors: &FormErrors) -> Html {
     let stored_text = setting.kind.write(edit.stored(setting.name));
     let field = Field::new(setting.name, setting.label).hint(setting.hint);
 

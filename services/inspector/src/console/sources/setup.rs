@@ -22,7 +22,7 @@ use crate::ui::wording::{Tone, date_time, prose};
 use hooks_inspector_api::shell::quoted;
 use hooks_inspector_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
 use hooks_verify::{Preset, ProviderCli};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// How often the page looks for a new request, in seconds.
 const REFRESH_SECONDS: u8 = 2;
@@ -196,7 +196,7 @@ impl<'a> SetupPage<'a> {
 
     fn render(
         &self,
-        messages: Markup,
+        messages: Html,
         generated_secret: Option<&str>,
         error: Option<&Error>,
     ) -> Response {
@@ -248,7 +248,7 @@ impl<'a> SetupPage<'a> {
 
     /// Suggests a subscription before the provider is connected. The form opens in another tab,
     /// because this page may show a generated secret.
-    fn subscribe_first(&self) -> Markup {
+    fn subscribe_first(&self) -> Html {
         let source = self.source;
         let has_receiver = source.subscriptions + source.listeners > 0;
 
@@ -270,7 +270,7 @@ impl<'a> SetupPage<'a> {
         self.provider_event().is_some() && self.rejected.is_none()
     }
 
-    fn live_view(&self) -> Markup {
+    fn live_view(&self) -> Html {
         let source = self.source;
         let sender = FlowEnd {
             icon: source_icon(&self.context.state.schemes, &source.name),
@@ -293,7 +293,7 @@ impl<'a> SetupPage<'a> {
 
     /// What became of the newest request. It has no relative times, so that screen readers announce
     /// only real changes.
-    fn result(&self) -> Markup {
+    fn result(&self) -> Html {
         let source = self.source;
         if let Some(draft) = problems::source::unusable(source) {
             let problem = draft.about(&problems::source::subject(source)).problem;
@@ -351,7 +351,7 @@ impl<'a> SetupPage<'a> {
 
     /// The result while the only new events are samples from `hooksctl send` or recovered events.
     /// hooks signs those itself, so they don't prove that the provider has the same secret.
-    fn sample_result(&self) -> Markup {
+    fn sample_result(&self) -> Html {
         let words = html! {
             strong { "Stored, but hooks has signed this event itself." }
             " Only a webhook from "
@@ -484,7 +484,7 @@ impl<'a> SetupPage<'a> {
     }
 }
 
-fn rejection(rejected: &RejectedRequest) -> Markup {
+fn rejection(rejected: &RejectedRequest) -> Html {
     let words = html! {
         strong { "A request was rejected" } " at " (date_time(rejected.at)) "."
         @for reason in &rejected.reasons { p.reason { (sentence(reason)) } }

@@ -24,7 +24,7 @@ use hooks_inspector_api::overview::Period;
 use hooks_inspector_api::problems::{Problem, ProblemQuery};
 use hooks_inspector_api::quantity::noun;
 use hooks_inspector_api::sources::{Source, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// How many events the page lists. This makes the list about as tall as the panel beside it.
@@ -91,7 +91,7 @@ async fn read_bars(
     Ok(bars)
 }
 
-fn histogram(name: &str, bars: &Bars) -> Markup {
+fn histogram(name: &str, bars: &Bars) -> Html {
     let count: i64 = bars.iter().map(|bar| bar.count).sum();
     let legend = html! {
         span.swatch {
@@ -106,7 +106,7 @@ fn histogram(name: &str, bars: &Bars) -> Markup {
     )
 }
 
-fn heading(context: &RequestContext, source: &Source, problems: &Problems) -> Markup {
+fn heading(context: &RequestContext, source: &Source, problems: &Problems) -> Html {
     let name = &source.name;
     let icon_name = source_icon(&context.state.schemes, name);
 
@@ -136,7 +136,7 @@ fn heading(context: &RequestContext, source: &Source, problems: &Problems) -> Ma
     } }
 }
 
-fn actions(context: &RequestContext, source: &Source, period: Period) -> Markup {
+fn actions(context: &RequestContext, source: &Source, period: Period) -> Html {
     let name = &source.name;
 
     html! { div.buttons {
@@ -154,7 +154,7 @@ fn status_lines(
     source: &Source,
     problems: &Problems,
     handshake_until: Option<OffsetDateTime>,
-) -> Markup {
+) -> Html {
     let relevant = problems.of_source(&source.name).chain(problems.of_relay());
     let mut lines = Vec::from_iter(relevant.map(|problem| problem_view::line(context, problem)));
     if source.status == SourceStatus::Deleted {
@@ -166,7 +166,7 @@ fn status_lines(
     html! { @if !lines.is_empty() { ul.status-lines { @for line in &lines { (line) } } } }
 }
 
-fn wiring_card(context: &RequestContext, wiring: &Wiring<'_>) -> Markup {
+fn wiring_card(context: &RequestContext, wiring: &Wiring<'_>) -> Html {
     let source = wiring.source;
     let content = html! {
         (wiring.render(context, None, &wiring.targets(context)))

@@ -5,7 +5,7 @@ use crate::problems::Problems;
 use crate::problems::source::removal_label;
 use crate::ui::wording::{Tone, date_and_age};
 use hooks_inspector_api::sources::{Source, SourceStatus};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The status in a word or two.
 pub fn short<'a>(source: &Source, problems: &'a Problems) -> (Tone, &'a str) {
@@ -17,7 +17,7 @@ pub fn short<'a>(source: &Source, problems: &'a Problems) -> (Tone, &'a str) {
 }
 
 /// Says when the previous secret expires. Empty except during a rotation.
-pub fn previous_secret(source: &Source) -> Markup {
+pub fn previous_secret(source: &Source) -> Html {
     html! { @if let Some(until) = source.previous_secret_expires_at {
         p { "The previous secret stays valid until " (date_and_age(until)) "." }
     } }

@@ -14,14 +14,14 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::push::{Subscription, complete_url};
 use hooks_inspector_api::sources::Source;
 use hooks_push_api::alerts::AlertFormat;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Map;
 
 /// The name that the new subscription gets unless it is taken. The guide uses the same name.
 const NAME: &str = "alerts";
 
 /// A hint that links administrators to the form, as long as no subscription receives alerts.
-pub fn offer(context: &RequestContext, sources: &[Source]) -> Markup {
+pub fn offer(context: &RequestContext, sources: &[Source]) -> Html {
     let is_missing = !sources
         .iter()
         .any(|source| source.name == SYSTEM_SOURCE && source.subscriptions > 0);
@@ -34,7 +34,7 @@ pub fn offer(context: &RequestContext, sources: &[Source]) -> Markup {
 }
 
 /// Renders the choice of the format in which alerts are sent.
-pub fn format_field(chosen: &str, errors: &FormErrors) -> Markup {
+pub fn format_field(chosen: &str, errors: &FormErrors) -> Html {
     let formats = AlertFormat::ALL.map(|format| (format.as_str(), format.title()));
     Field::new("format", "Format")
         .hint("Choose Slack for your own Mattermost or Rocket.Chat server.")

@@ -24,7 +24,7 @@ use hooks_inspector_api::quantity::duration;
 use hooks_inspector_api::report::{Balance, EventOutcome, Report, ReportedEvent};
 use hooks_inspector_api::shell::name_or_id;
 use hooks_subscribe_api::Order;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::ops::Range;
 use std::time::Duration;
 use time::OffsetDateTime;
@@ -36,7 +36,7 @@ const PAGE_ROWS: usize = 100;
 const ALL: &str = "all";
 
 /// The place of the balance on the subscription's page.
-pub(super) fn placeholder(subscription: &Subscription, period: Period) -> Markup {
+pub(super) fn placeholder(subscription: &Subscription, period: Period) -> Html {
     let path = format!("/subscriptions/{}/balance?span={period}", subscription.id);
     html! { section.balance.card id="balance" aria-label="Balance" {
         footer { a data-balance href=(path) { "What has become of each event?" } }
@@ -53,7 +53,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let report = count.finish_within(COUNT_TIME).await?;
     let card = BalanceCard::new(&subscription, &report, requested, outcomes.as_deref())?;
 
-    let mut events = Markup::default();
+    let mut events = Html::default();
     if let Some(outcomes) = outcomes.clone() {
         let scope = read_scope(&context, &subscription, &card.counted).await?;
         let listing = Listing::new(scope, Order::NewestFirst, outcomes);
@@ -139,7 +139,7 @@ impl<'a> BalanceCard<'a> {
         })
     }
 
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let balance = self.balance;
         let is_shown = |outcome: &EventOutcome| outcome.is_usual() || balance.count(*outcome) > 0;
         let delays = balance.delay_p50_seconds.zip(balance.delay_p95_seconds);
@@ -165,7 +165,7 @@ impl<'a> BalanceCard<'a> {
     }
 
     /// Renders a number as the link to its events.
-    fn number(&self, title: &str, count: i64, outcomes: &[EventOutcome]) -> Markup {
+    fn number(&self, title: &str, count: i64, outcomes: &[EventOutcome]) -> Html {
         let outcome = outcomes.first().copied();
         let is_unsettled = outcome.is_some_and(|one| EventOutcome::UNSETTLED.contains(&one));
         let is_bad = count > 0 && outcome == Some(EventOutcome::GivenUp);
@@ -186,7 +186,7 @@ impl<'a> BalanceCard<'a> {
     }
 
     /// Says which events of the period are not counted.
-    fn limits(&self) -> Markup {
+    fn limits(&self) -> Html {
         html! {
             @if self.counted != self.requested { p {
                 "The period has too many events for this page, so these are only the ones since "
@@ -223,7 +223,7 @@ fn caption(outcome: EventOutcome) -> Option<&'static str> {
 }
 
 /// Names the command for what the download lacks.
-fn command_for_fields(subscription: &Subscription, period: &Range<OffsetDateTime>) -> Markup {
+fn command_for_fields(subscription: &Subscription, period: &Range<OffsetDateTime>) -> Html {
     let name = name_or_id(&subscription.settings.name, subscription.id.as_str());
     let [since, until] = [period.start, period.end].map(|at| Timestamp(at.truncate_to_second()));
     let command = format!(
@@ -246,7 +246,7 @@ fn delay(seconds: f64) -> String {
     duration(seconds.max(f64::MIN_POSITIVE))
 }
 
-fn event_table(context: &RequestContext, page: &ListingPage) -> Markup {
+fn event_table(context: &RequestContext, page: &ListingPage) -> Html {
     let next = page.next.as_ref();
     let next_link = next.map(|position| paging::link(context, &cursor_key(position)));
 
@@ -268,7 +268,7 @@ fn event_table(context: &RequestContext, page: &ListingPage) -> Markup {
     }
 }
 
-fn event_row(event: &ReportedEvent) -> Markup {
+fn event_row(event: &ReportedEvent) -> Html {
     html! { tr {
         td.lead {
             a href=(event_path(&event.source, event.sequence, "")) { (event.name()) }

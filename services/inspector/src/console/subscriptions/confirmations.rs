@@ -9,7 +9,7 @@ use crate::ui::confirm::{Confirmation, overlap_label};
 use crate::ui::fields::check;
 use crate::ui::wording::date_and_age;
 use hooks_inspector_api::push::{Undelivered, capped_count};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Asks before the signing secret is replaced, and how long the current one stays valid.
 pub(crate) async fn rotation(context: RequestContext) -> Result<Response, Error> {
@@ -68,7 +68,7 @@ pub(crate) async fn deletion(context: RequestContext) -> Result<Response, Error>
     Ok(confirmation.respond(&context))
 }
 
-fn deletion_facts(undelivered: Undelivered) -> Vec<(&'static str, Markup)> {
+fn deletion_facts(undelivered: Undelivered) -> Vec<(&'static str, Html)> {
     let backlog = html! {
         @if undelivered.backlog == 0 { "Empty" }
         @else { (undelivered.backlog_count()) " waiting or retrying, which will never be sent" }

@@ -13,9 +13,9 @@ use hooks_inspector_api::audit::by;
 use hooks_inspector_api::push::{Subscription, window};
 use hooks_push_api::SubscriptionState;
 use hooks_push_api::settings::SubscriptionSettings;
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(super) fn source_link(subscription: &Subscription) -> Markup {
+pub(super) fn source_link(subscription: &Subscription) -> Html {
     html! { a href={ "/sources/" (encode(&subscription.source)) } { (subscription.source) } }
 }
 
@@ -23,7 +23,7 @@ pub(super) fn card(
     context: &RequestContext,
     subscription: &Subscription,
     activity: &Activity,
-) -> Markup {
+) -> Html {
     let SubscriptionSettings {
         r#where,
         ordered,
@@ -120,7 +120,7 @@ pub(super) fn card(
 }
 
 /// Says how far the subscription has read its source.
-fn position(subscription: &Subscription) -> Markup {
+fn position(subscription: &Subscription) -> Html {
     html! { small {
         @if subscription.cursor == 0 { "It has read no event yet" }
         @else { "It has reached " (subscription.source) "/" (subscription.cursor) }
@@ -129,7 +129,7 @@ fn position(subscription: &Subscription) -> Markup {
     } }
 }
 
-fn response_time(activity: &Activity) -> Markup {
+fn response_time(activity: &Activity) -> Html {
     // Durations are stored in whole milliseconds, so 0 means less than one.
     let words = |millis: f64| duration((millis / 1000.0).max(f64::MIN_POSITIVE));
 

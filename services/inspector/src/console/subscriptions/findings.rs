@@ -12,7 +12,7 @@ use crate::ui::layout::detail;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::wording::prose;
 use hooks_inspector_api::push::Subscription;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
@@ -35,7 +35,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(detail(&context, back, &title, content))
 }
 
-fn render(subscription: &Subscription, cached: &CachedFinding) -> Markup {
+fn render(subscription: &Subscription, cached: &CachedFinding) -> Html {
     let finding = &cached.finding;
     let group = cached.group.as_ref().map(ToString::to_string);
 

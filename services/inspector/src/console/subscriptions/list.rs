@@ -30,7 +30,7 @@ use hooks_inspector_api::push::{
     REDIRECT_ADVICE, Subscription, SubscriptionTest, TestResult, TestState,
 };
 use hooks_inspector_api::sources::Source;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Lists subscriptions. `?alerts` shows administrators a form instead.
 pub(crate) async fn list(context: RequestContext) -> Result<Response, Error> {
@@ -184,7 +184,7 @@ fn test_tone(test: &SubscriptionTest) -> Tone {
     }
 }
 
-fn test_message(test: &SubscriptionTest) -> Markup {
+fn test_message(test: &SubscriptionTest) -> Html {
     let error = test.error.as_deref().unwrap_or_default();
 
     match (test.state, test.status) {

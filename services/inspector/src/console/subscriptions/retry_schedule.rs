@@ -4,7 +4,7 @@ use crate::http::RequestContext;
 use crate::ui::wording::{counted, duration};
 use hooks_input::duration::ExactDuration;
 use hooks_push_api::RetrySchedule;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub fn of_relay(context: &RequestContext) -> String {
 
 /// Renders a summary of the schedule that applies, such as `3 attempts over about 65 s`, with the
 /// list of its waits below.
-pub fn describe(context: &RequestContext, setting: Option<&Value>) -> Markup {
+pub fn describe(context: &RequestContext, setting: Option<&Value>) -> Html {
     let custom_schedule = setting.and_then(|setting| RetrySchedule::from_value(setting).ok());
     let schedule = custom_schedule
         .as_ref()

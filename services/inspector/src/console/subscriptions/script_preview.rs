@@ -12,7 +12,7 @@ use crate::ui::wording::{Tone, grouped, time_ago};
 use hooks_inspector_api::push::{
     PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Takes the place of the id in the path, for a subscription that doesn't exist yet.
 const NEW: &str = "new";
@@ -20,7 +20,7 @@ const NEW: &str = "new";
 /// Renders the button that previews the form's script. `subscription` is None if it is new.
 ///
 /// If the browser runs JavaScript, the result appears below the form, and otherwise in another tab.
-pub fn button(subscription: Option<&Subscription>) -> Markup {
+pub fn button(subscription: Option<&Subscription>) -> Html {
     let id = subscription.map_or(NEW, |subscription| &*subscription.id);
     html! {
         button.large formaction=(format!("/subscriptions/{id}/preview")) formtarget="_blank"
@@ -89,7 +89,7 @@ async fn run(context: &RequestContext, entered: &FormInput<'_>) -> Result<Script
     script_preview::preview(context, target, request).await
 }
 
-fn events(source: &str, preview: &ScriptPreview) -> Markup {
+fn events(source: &str, preview: &ScriptPreview) -> Html {
     html! {
         @if preview.events.is_empty() {
             p.note { "The script is valid, but there is no matching event to try it on." }
@@ -103,7 +103,7 @@ fn events(source: &str, preview: &ScriptPreview) -> Markup {
     }
 }
 
-fn event(source: &str, event: &PreviewedEvent) -> Markup {
+fn event(source: &str, event: &PreviewedEvent) -> Html {
     let tone = match event.result {
         ScriptResult::Send { .. } => Tone::Good,
         ScriptResult::Cancel => Tone::Idle,
@@ -124,7 +124,7 @@ fn event(source: &str, event: &PreviewedEvent) -> Markup {
     status_line(tone, words, html! {})
 }
 
-fn result(result: &ScriptResult) -> Markup {
+fn result(result: &ScriptResult) -> Html {
     match result {
         ScriptResult::Send {
             method,

@@ -16,7 +16,7 @@ use crate::ui::layout::{crumb, notice, saved_warnings, title_row};
 use crate::ui::task::TaskPage;
 use hooks_inspector_api::push::{Subscription, WaitingCount};
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What the form is shown with.
 enum Outcome {
@@ -98,7 +98,7 @@ async fn view(context: &RequestContext, outcome: Outcome) -> Result<Response, Er
     let page = TaskPage {
         title: &format!("Settings · {}", title(subscription)),
         work: html! {
-            div { (crumb(back)) (title_row("Settings", Markup::default())) (notice(context)) }
+            div { (crumb(back)) (title_row("Settings", Html::default())) (notice(context)) }
             @if let Outcome::Saved(warnings) = &outcome { (saved_warnings(warnings)) }
             (form.fields(html! { (edit.fields(context)) (form.narrowing(dropped)) }))
             (other_actions(&path))
@@ -110,7 +110,7 @@ async fn view(context: &RequestContext, outcome: Outcome) -> Result<Response, Er
 }
 
 /// Renders the actions below the form: rotating the secret, and deleting the subscription.
-fn other_actions(path: &str) -> Markup {
+fn other_actions(path: &str) -> Html {
     html! { div.options.card {
         div.option {
             span {

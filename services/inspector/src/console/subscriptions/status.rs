@@ -19,7 +19,7 @@ use crate::ui::wording::{capped, counted, pending_count};
 use hooks_inspector_api::problems::Problem;
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_push_api::{Lag, SubscriptionState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// What a subscription's page says about its present state.
@@ -38,7 +38,7 @@ pub struct StatusPanel {
 }
 
 /// Links to the delivery that holds up an ordered subscription, if there is one.
-pub fn blocker(subscription: &Subscription, activity: &Activity) -> Markup {
+pub fn blocker(subscription: &Subscription, activity: &Activity) -> Html {
     html! {
         @if let Some(id) = &activity.blocked_by
             && let Some(sequence) = activity.blocked_by_sequence
@@ -102,7 +102,7 @@ impl StatusPanel {
 
     /// Renders what the subscription is doing, as a list item. Empty if the subscription has a
     /// problem, because the problem's description says more.
-    pub fn progress(&self) -> Markup {
+    pub fn progress(&self) -> Html {
         let subscription = &self.subscription;
         if subscription.state == SubscriptionState::Deleted {
             return html! { li { (icon("trash")) "Deleted" } };
@@ -128,7 +128,7 @@ impl StatusPanel {
     }
 
     /// Renders the problems of the subscription and of the relay, each with its advice.
-    pub fn problem_list(&self, context: &RequestContext) -> Markup {
+    pub fn problem_list(&self, context: &RequestContext) -> Html {
         let is_operator = context.caller.is_operator();
 
         let problems = self.own_problems().chain(self.problems.of_relay());
@@ -163,7 +163,7 @@ impl StatusPanel {
     }
 
     /// Renders the number of deliveries in each state, with a link to the tab that lists them.
-    pub fn numbers(&self, attempts: &AttemptChart) -> Markup {
+    pub fn numbers(&self, attempts: &AttemptChart) -> Html {
         let failures = self.list(Tab::Failures).path();
         let has_retries = self.retrying > 0;
         let has_given_up = self.given_up > 0;
@@ -197,7 +197,7 @@ impl StatusPanel {
     }
 
     /// Renders the heading above the failures, with the buttons that retry or cancel all of them.
-    pub fn failure_heading(&self, context: &RequestContext) -> Markup {
+    pub fn failure_heading(&self, context: &RequestContext) -> Html {
         let exists = self.subscription.state != SubscriptionState::Deleted;
         let has_buttons = exists && context.caller.is_operator();
 
@@ -207,7 +207,7 @@ impl StatusPanel {
         } } }
     }
 
-    fn bulk_buttons(&self, context: &RequestContext) -> Markup {
+    fn bulk_buttons(&self, context: &RequestContext) -> Html {
         let cancel = self.list(Tab::Failures).at("/deliveries/cancel");
         let is_active = self.subscription.state == SubscriptionState::Active;
 
@@ -219,7 +219,7 @@ impl StatusPanel {
 
     /// Renders the button that retries the failures, after which the rest of the backlog follows.
     /// Without failures, it retries the deliveries that are delayed.
-    fn retry_button(&self, context: &RequestContext) -> Markup {
+    fn retry_button(&self, context: &RequestContext) -> Html {
         let failures = self.failures();
         let tab = if failures > 0 {
             Tab::Failures

@@ -24,7 +24,7 @@ use hooks_inspector_api::overview::{Period, Point};
 use hooks_inspector_api::push::{MAX_COUNTED, Subscription};
 use hooks_inspector_domain::push::ordering;
 use hooks_push_api::{BlockedKey, SubscriptionState};
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// How many of the newest events are listed, to fill the space beside "How it delivers".
@@ -92,7 +92,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
                     (outcome::offer_to_record_responses(&context, &subscription))
                 }
                 (blocked_keys(&subscription, &blocked))
-                @if let Some(newest) = &newest { (newest.render(&context, Markup::default())) }
+                @if let Some(newest) = &newest { (newest.render(&context, Html::default())) }
             }
             aside id="facts" data-fresh=(REFRESH_SECONDS) aria-label="How it delivers" {
                 div.head { h2 { "How it delivers" } }
@@ -115,7 +115,7 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
 }
 
 /// Renders the name, the source, the URL and the buttons.
-fn header(context: &RequestContext, subscription: &Subscription, status: &StatusPanel) -> Markup {
+fn header(context: &RequestContext, subscription: &Subscription, status: &StatusPanel) -> Html {
     let exists = subscription.state != SubscriptionState::Deleted;
     let url = listed_url(subscription);
     // Copying is useless if a part of the URL is hidden.
@@ -147,7 +147,7 @@ fn header(context: &RequestContext, subscription: &Subscription, status: &Status
     } }
 }
 
-fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
+fn actions(context: &RequestContext, subscription: &Subscription) -> Html {
     let action = |name: &str| format!("/subscriptions/{}/{name}", subscription.id);
     html! {
         (button(context, &action("test"), "Send test", ""))
@@ -161,7 +161,7 @@ fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
     }
 }
 
-fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
+fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Html {
     let (open, folded) = keys.split_at(keys.len().min(MAX_EXPANDED_KEYS));
 
     html! { @if !keys.is_empty() {
@@ -174,7 +174,7 @@ fn blocked_keys(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
     } }
 }
 
-fn key_table(subscription: &Subscription, keys: &[BlockedKey]) -> Markup {
+fn key_table(subscription: &Subscription, keys: &[BlockedKey]) -> Html {
     let source = &subscription.source;
     let without_value = if subscription.settings.ordering_key.is_some() {
         "not shown"
@@ -224,7 +224,7 @@ fn backlog_plots(
     sizes: &[Point],
     ages: &[Point],
     span: SampledSpan,
-) -> Markup {
+) -> Html {
     let lag = &subscription.lag;
     let list = ListAddress::of_subscription(&subscription.id);
     let path = list.with_tab(Tab::Undelivered).path();

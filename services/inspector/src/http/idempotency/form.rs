@@ -46,7 +46,8 @@ fn with_keys(html: &str) -> String {
         out.push_str(through_tag);
         if through_tag[start..].contains(r#" method="post""#) {
             let key = hex::encode(rand::random::<[u8; KEY_BYTES]>());
-            out.push_str(&maud::html! { input type="hidden" name=(FIELD) value=(key); }.0);
+            let field = maud::html! { input type="hidden" name=(FIELD) value=(key); };
+            out.push_str(&field.into_string());
         }
         rest = after_tag;
     }
@@ -209,7 +210,7 @@ mod tests {
             form method="post" action="/b" {}
         };
 
-        let html = with_keys(&page.0);
+        let html = with_keys(&page.into_string());
 
         let field = r#"><input type="hidden" name="form_key" value=""#;
         let parts: Vec<&str> = html.split(field).collect();

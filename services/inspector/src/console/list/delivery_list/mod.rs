@@ -21,7 +21,7 @@ use crate::events::undelivered::UndeliveredEntries;
 use crate::ui::icons::icon;
 use crate::ui::list_address::{Param, Tab};
 use hooks_inspector_api::push::Delivery;
-use maud::{Markup, html};
+use maud::{Html, html};
 use permissions::can_select;
 use toolbar::Toolbar;
 
@@ -42,7 +42,7 @@ pub(super) fn render(
     causes: &Causes,
     summary: &ListSummary,
     open: Option<&ListPosition>,
-) -> Markup {
+) -> Html {
     let DeliveryList {
         page,
         entries,
@@ -85,7 +85,7 @@ pub(super) fn render(
 }
 
 /// Retries are part of the backlog too, so the Waiting tab says where retries are listed.
-fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Markup {
+fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Html {
     let has_retries = newest.failed.items.iter().any(|entry| entry.is_retrying);
 
     html! { @if has_retries { p.hint.advice {
@@ -95,7 +95,7 @@ fn link_to_retries(view: &ListView<'_>, newest: &NewestUndelivered) -> Markup {
 }
 
 /// `counts.js` shows this link when the list changes while its rows must stay in place.
-fn refresh_link(view: &ListView<'_>) -> Markup {
+fn refresh_link(view: &ListView<'_>) -> Html {
     let list = view.requested.without(&[Param::Recipient]);
     let path = path_with_outcome(&list, view.context.query.get(RETRIED));
     html! {

@@ -18,7 +18,7 @@ use crate::ui::wording::{Tone, counted, time_until};
 use hooks_core::event::delivery::DeliveryState;
 use hooks_inspector_api::push::{Delivery, StateWord, Subscription, WaitsFor};
 use hooks_push_api::SubscriptionState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 /// Renders the row of an entry. `open` is the event that is shown beside the list.
@@ -28,7 +28,7 @@ pub fn render(
     deliveries: &[Delivery],
     titles: &Titles,
     open: Option<&ListPosition>,
-) -> Markup {
+) -> Html {
     let context = view.context;
     let event = &entry.event;
     let mut subscriptions = view.selected_subscription.iter().chain(&view.subscriptions);
@@ -119,7 +119,7 @@ impl OpenRow {
         }))
     }
 
-    pub fn render(&self, context: &RequestContext) -> Markup {
+    pub fn render(&self, context: &RequestContext) -> Html {
         let event = &ListPosition::of_delivery(&self.delivery);
         let row = Row {
             id: delivery_row_id(event, &self.subscription),
@@ -175,7 +175,7 @@ fn result(listed_in: Tab, subscription: &Subscription, delivery: Option<&Deliver
 }
 
 /// What happens next to a delivery, or to an event of the backlog.
-fn next_step(subscription: &Subscription, delivery: Option<&Delivery>) -> Markup {
+fn next_step(subscription: &Subscription, delivery: Option<&Delivery>) -> Html {
     let is_active = subscription.state == SubscriptionState::Active;
     let Some(delivery) = delivery else {
         return html! {

@@ -7,14 +7,14 @@ use crate::console::list::event_list::select_all;
 use crate::console::list::view::ListView;
 use crate::ui::confirm;
 use crate::ui::icons::icon;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// What the toolbar shows while no row is ticked.
 pub struct Toolbar {
     /// The number of rows in words, such as "3 retrying, 2 given up".
-    caption: Markup,
+    caption: Html,
     /// The buttons that act on all rows.
-    buttons: Markup,
+    buttons: Html,
 }
 
 impl Toolbar {
@@ -70,7 +70,7 @@ impl Toolbar {
     }
 
     /// Renders the toolbar for both cases, with and without ticked rows. CSS shows one of them.
-    pub fn render(&self, view: &ListView<'_>, has_selectable: bool) -> Markup {
+    pub fn render(&self, view: &ListView<'_>, has_selectable: bool) -> Html {
         html! { div.rows-head.bulk {
             @if has_selectable { (select_all("")) }
             span.cut.unless-ticked id="total" { (self.caption) }

@@ -26,7 +26,7 @@ use hooks_filter::Filter;
 use hooks_inspector_api::push::{ScriptResult, Subscription};
 use hooks_inspector_api::shell::{can_quote, quoted};
 use hooks_inspector_api::sources::UnsentEvents;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use tokio::time::timeout;
 use verification::VerificationAdvice;
@@ -175,7 +175,7 @@ fn rows_of_varied_types(rows: &[PreviewRow]) -> Vec<PreviewRow> {
 
 /// Offers the stored events that a source's first subscription has skipped. The replay leaves out
 /// events with a delivery, such as that of the test, and opens in another tab to keep the secret.
-fn skipped_events(source: &str, unsent: UnsentEvents) -> Markup {
+fn skipped_events(source: &str, unsent: UnsentEvents) -> Html {
     let mut list = ListAddress::of_source(source);
     if let Some(tab) = Tab::WithoutDeliveries.value() {
         list = list.with(Param::Tab, tab);
@@ -187,7 +187,7 @@ fn skipped_events(source: &str, unsent: UnsentEvents) -> Markup {
     } }
 }
 
-fn filter_warning(dry_run: &FilterDryRun) -> Markup {
+fn filter_warning(dry_run: &FilterDryRun) -> Html {
     let preview = &dry_run.preview;
     let matches_nothing = preview.checked > 0 && preview.matching == 0;
 
@@ -200,7 +200,7 @@ fn filter_warning(dry_run: &FilterDryRun) -> Markup {
 }
 
 /// The form that replays an event as a test. Without JavaScript, its result opens in another tab.
-fn test(context: &RequestContext, subscription: &Subscription, picks: &[TestCandidate]) -> Markup {
+fn test(context: &RequestContext, subscription: &Subscription, picks: &[TestCandidate]) -> Html {
     html! { section.block.card {
         span.tile.large { (icon("send")) }
         div {
@@ -232,7 +232,7 @@ fn test(context: &RequestContext, subscription: &Subscription, picks: &[TestCand
     } }
 }
 
-fn no_test(context: &RequestContext, subscription: &Subscription, form: &Pairs) -> Markup {
+fn no_test(context: &RequestContext, subscription: &Subscription, form: &Pairs) -> Html {
     let sample = sample_command(context, &subscription.source, form);
 
     html! { section.block.card {

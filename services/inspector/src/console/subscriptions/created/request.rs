@@ -16,7 +16,7 @@ use hooks_inspector_api::push::{ScriptResult, Subscription};
 use hooks_server::body_memory;
 use hooks_verify::Locations;
 use hooks_verify::mask::MASK;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Events with a larger body get no preview.
 const MAX_BODY_BYTES: i64 = 1 << 20;
@@ -50,7 +50,7 @@ pub fn card(
     subscription: &Subscription,
     result: Option<&ScriptResult>,
     secret: &Secret,
-) -> Markup {
+) -> Html {
     let Some(result) = result else {
         return no_request_card("This event is too large to show");
     };
@@ -83,7 +83,7 @@ pub fn card(
     } }
 }
 
-fn no_request_card(reason: &str) -> Markup {
+fn no_request_card(reason: &str) -> Html {
     html! { div.card { div.empty { p { (sentence(reason)) } } } }
 }
 
@@ -93,7 +93,7 @@ fn header_lines(
     subscription: &Subscription,
     headers: &[[String; 2]],
     secret: &Secret,
-) -> Markup {
+) -> Html {
     let locations = context.state.schemes.locations(&subscription.source);
     let is_masked = |[name, value]: &[String; 2]| {
         is_signature(&locations, name, value) || value.contains(secret.expose_secret())

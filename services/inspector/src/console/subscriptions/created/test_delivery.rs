@@ -22,7 +22,7 @@ use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_api::problems::Severity;
 use hooks_inspector_api::push::{DeliveryDetail, DeliveryResult, Subscription};
 use hooks_push_api::Outcome;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 
 /// The ids of two elements of the test's result page. The page "Subscription created" fetches them
 /// to show the result without navigating away.
@@ -109,17 +109,13 @@ pub(crate) async fn show(context: RequestContext) -> Result<Response, Error> {
     Ok(page.respond(&context))
 }
 
-fn result(
-    context: &RequestContext,
-    subscription: &Subscription,
-    detail: &DeliveryDetail,
-) -> Markup {
+fn result(context: &RequestContext, subscription: &Subscription, detail: &DeliveryDetail) -> Html {
     let line = |tone: Tone, text: &str| {
         html! { p class={ "line " (tone.class()) } { (styled_icon(tone.icon(), "")) (text) } }
     };
 
     match detail.result() {
-        DeliveryResult::Failed => failure(context, subscription, detail).render(),
+        DeliveryResult::Failed => failure(context, subscription, detail).to_html(),
         DeliveryResult::Delivered => {
             html! { div.accepted { (line(Tone::Good, "Your handler accepted it.")) } }
         }
@@ -173,7 +169,7 @@ fn failure(
 }
 
 /// The handler's last response, or why there was none.
-fn response(detail: &DeliveryDetail) -> Markup {
+fn response(detail: &DeliveryDetail) -> Html {
     let Some(attempt) = detail.last_attempt() else {
         return html! {};
     };

@@ -11,7 +11,7 @@ use crate::ui::wording::prose;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_inspector_api::push::Subscription;
 use hooks_push_api::SigningScheme;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The guide that has code for checking the relay's signature.
 const GUIDE: &str = "/help/guides/deliver#write-a-receiver";
@@ -51,7 +51,7 @@ impl<'a> VerificationAdvice<'a> {
 
     /// The section at the top of the page. It says that the handler can keep its existing check, or
     /// else shows the relay's secret.
-    pub fn top_section(&self, secret: &Secret) -> Markup {
+    pub fn top_section(&self, secret: &Secret) -> Html {
         let notes = html! { @for note in &self.notes { p.note.wait { (sentence(note)) } } };
 
         html! { @match &self.kept {
@@ -74,7 +74,7 @@ impl<'a> VerificationAdvice<'a> {
 
     /// The relay's secret as an optional extra. It is collapsed unless there are caveats, which may
     /// make it necessary. Empty if [`Self::top_section`] already shows the secret.
-    pub fn optional_secret(&self, secret: &Secret) -> Markup {
+    pub fn optional_secret(&self, secret: &Secret) -> Html {
         html! { @if self.kept.is_some() { details.fold.card open[!self.notes.is_empty()] {
             summary {
                 span.tile.large { (icon("key")) }
@@ -92,7 +92,7 @@ impl<'a> VerificationAdvice<'a> {
         } } }
     }
 
-    fn how_it_signs(&self) -> Markup {
+    fn how_it_signs(&self) -> Html {
         html! { @match &self.subscription.settings.signing {
             SigningScheme::Hooks => {
                 "hooks signs each request with it, in the header " code { "X-Hooks-Signature" } "."

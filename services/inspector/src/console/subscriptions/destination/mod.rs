@@ -14,7 +14,7 @@ use crate::http::Pairs;
 use crate::ui::fields::Field;
 use crate::ui::form_errors::{FormErrors, error_id};
 use hooks_push_api::encrypted::EncryptedSetting;
-use maud::{Markup, html};
+use maud::{Html, html};
 use values::{BASIC_AUTH, HEADERS, OAUTH2, SettingSection, TLS, TRANSFORM};
 
 const EXAMPLE_SCRIPT: &str = "\
@@ -35,7 +35,7 @@ pub struct DestinationForm<'a> {
 
 impl DestinationForm<'_> {
     /// Renders the sections for headers, authorization and certificates.
-    pub fn credentials(&self) -> Markup {
+    pub fn credentials(&self) -> Html {
         html! {
             (self.section(&HEADERS, Self::headers))
             (self.section(&BASIC_AUTH, Self::basic_auth))
@@ -45,12 +45,12 @@ impl DestinationForm<'_> {
     }
 
     /// Renders the section for the script.
-    pub fn transformation(&self) -> Markup {
+    pub fn transformation(&self) -> Html {
         self.section(&TRANSFORM, Self::script)
     }
 
     /// Renders a section. It is open if it has errors, or changes that are not saved.
-    fn section(&self, section: &SettingSection, render_fields: fn(&Self) -> Markup) -> Markup {
+    fn section(&self, section: &SettingSection, render_fields: fn(&Self) -> Html) -> Html {
         let is_set = section.is_filled(&self.stored);
         let is_changed = section.differs(self.entered, &self.stored);
         let setting = section.setting.as_str();
@@ -78,7 +78,7 @@ impl DestinationForm<'_> {
         } }
     }
 
-    fn line(&self, name: &str, label: &str, hint: &str) -> Markup {
+    fn line(&self, name: &str, label: &str, hint: &str) -> Html {
         self.field(name, label)
             .hint(hint)
             .kind("text")
@@ -87,7 +87,7 @@ impl DestinationForm<'_> {
 
     /// Renders a field for a secret. `new-password` keeps browsers from filling in the user's own
     /// password.
-    fn password(&self, name: &str, label: &str) -> Markup {
+    fn password(&self, name: &str, label: &str) -> Html {
         self.field(name, label)
             .hint(self.secret_hint(name))
             .kind("password")
@@ -110,7 +110,7 @@ impl DestinationForm<'_> {
             .masking(values::mask_of(name))
     }
 
-    fn headers(&self) -> Markup {
+    fn headers(&self) -> Html {
         let hint = "One per line. Values are stored encrypted and shown as ***, which keeps the \
                     stored value.";
         self.field("headers", "Names and values")
@@ -119,14 +119,14 @@ impl DestinationForm<'_> {
             .textarea(3, self.errors)
     }
 
-    fn basic_auth(&self) -> Markup {
+    fn basic_auth(&self) -> Html {
         html! {
             (self.line("basic_auth.username", "Username", ""))
             (self.password("basic_auth.password", "Password"))
         }
     }
 
-    fn oauth2(&self) -> Markup {
+    fn oauth2(&self) -> Html {
         let url_hint = "Tokens are requested with the client credentials grant.";
         let locations = [("", "Authorization header"), ("body", "Request body")];
 
@@ -145,7 +145,7 @@ impl DestinationForm<'_> {
         }
     }
 
-    fn tls(&self) -> Markup {
+    fn tls(&self) -> Html {
         let certificate = "-----BEGIN CERTIFICATE-----";
 
         html! {
@@ -165,7 +165,7 @@ impl DestinationForm<'_> {
         }
     }
 
-    fn script(&self) -> Markup {
+    fn script(&self) -> Html {
         let hint = "JavaScript that changes or cancels each request. Leave empty to send events as \
                     they arrived.";
         self.field("transform", "Script")

@@ -8,7 +8,7 @@ use crate::ui::wording::json_text;
 use hooks_http1::destination::origin;
 use hooks_inspector_api::shell::{can_quote, quoted};
 use hooks_push_api::encrypted::{EncryptedSetting, MASK};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 
 /// The command is wrapped between its options, to keep lines within this length where possible.
@@ -16,7 +16,7 @@ const LINE_LENGTH: usize = 60;
 
 /// Renders the command for these changes. Empty if there is nothing to run, or if a value can't be
 /// quoted for the shell.
-pub fn show(entered: &FormInput<'_>, mut changes: Map<String, Value>) -> Markup {
+pub fn show(entered: &FormInput<'_>, mut changes: Map<String, Value>) -> Html {
     if !can_quote_all(&changes) {
         return html! {};
     }

@@ -25,7 +25,7 @@ use crate::ui::task::preview_button;
 use hooks_inspector_api::push::{Subscription, WaitingCount};
 use hooks_push_api::SubscriptionState;
 use input::PRESET_KEY;
-use maud::{Markup, html};
+use maud::{Html, html};
 use options::AdvancedOptions;
 use serde_json::{Map, Value};
 
@@ -47,7 +47,7 @@ pub struct SubscriptionForm<'a> {
 impl SubscriptionForm<'_> {
     /// Renders the left column, with `top` before the first field. It never repeats a secret that
     /// was typed.
-    pub fn fields(&self, top: Markup) -> Markup {
+    pub fn fields(&self, top: Html) -> Html {
         let Self {
             context,
             entered,
@@ -97,7 +97,7 @@ impl SubscriptionForm<'_> {
 
     /// Renders the right column: the preview, and the `hooksctl` command that makes these
     /// `changes`.
-    pub fn effect(&self, changes: Option<Map<String, Value>>) -> Markup {
+    pub fn effect(&self, changes: Option<Map<String, Value>>) -> Html {
         html! { div.stays id="preview" {
             (self.preview.render(self.context, self.entered))
             @if let Some(changes) = changes { (command::show(self.entered, changes)) }
@@ -105,7 +105,7 @@ impl SubscriptionForm<'_> {
     }
 
     /// Warns if the change would let new events overtake the backlog, and asks for confirmation.
-    fn overtaking(&self, subscription: &Subscription) -> Markup {
+    fn overtaking(&self, subscription: &Subscription) -> Html {
         let warning = overtaking_warning(subscription, &self.entered.settings());
 
         html! { @if let Some(warning) = warning { div {
@@ -117,7 +117,7 @@ impl SubscriptionForm<'_> {
     }
 
     /// Says how many waiting events the new filter drops, if any, and asks for confirmation.
-    pub fn narrowing(&self, dropped: WaitingCount) -> Markup {
+    pub fn narrowing(&self, dropped: WaitingCount) -> Html {
         html! { @if !dropped.is_none() { div id="narrowing" {
             p.note.wait role="alert" {
                 strong { "Not saved yet. " } "The new filter drops " (dropped) " from the backlog."
@@ -131,7 +131,7 @@ impl SubscriptionForm<'_> {
     }
 
     /// The fields for the two ends of the subscription, which are its source and its URL.
-    fn ends(&self) -> Markup {
+    fn ends(&self) -> Html {
         let entered = self.entered;
         let typed_url = destination::without_user(entered.sent.get("url").unwrap_or_default());
         let url_field = |label| {
@@ -169,7 +169,7 @@ impl SubscriptionForm<'_> {
 
     /// The switch for the ordering key that the provider's preset suggests. Empty if it suggests
     /// none.
-    fn order_switch(&self) -> Markup {
+    fn order_switch(&self) -> Html {
         let (is_on, _) = self.entered.ordering();
 
         html! { div id="order-switch" data-of-source { @if let Some(key) = self.entered.preset_key {
@@ -207,7 +207,7 @@ impl SubscriptionForm<'_> {
                 .is_some_and(|start| start != "latest")
     }
 
-    fn buttons(&self) -> Markup {
+    fn buttons(&self) -> Html {
         let Some(subscription) = self.entered.subscription else {
             return html! {
                 div.buttons {

@@ -12,7 +12,7 @@ use hooks_core::config::SYSTEM_SOURCE;
 use hooks_inspector_api::sources::UnsentEvents;
 use hooks_push_api::Timeout;
 use hooks_push_api::settings::SubscriptionSettings;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The number of bytes that "Record responses" stores of each response, unless another number is
 /// set already.
@@ -114,7 +114,7 @@ impl<'a> AdvancedOptions<'a> {
 
     /// Renders all options. `with_conditions` is false if the form already shows the filter's
     /// conditions further up.
-    pub fn render(&self, with_conditions: bool) -> Markup {
+    pub fn render(&self, with_conditions: bool) -> Html {
         let entered = self.entered;
         let sections = destination::DestinationForm {
             stored: destination::fields_from_settings(&entered.before),
@@ -142,7 +142,7 @@ impl<'a> AdvancedOptions<'a> {
     }
 
     /// Renders a fold. It is open if it has errors, or changes that are not saved.
-    fn fold(&self, (title, names): (&str, &[&str]), fields: fn(&Self) -> Markup) -> Markup {
+    fn fold(&self, (title, names): (&str, &[&str]), fields: fn(&Self) -> Html) -> Html {
         let changes = self.entered.plain_changes();
         let is_open = names
             .iter()
@@ -152,13 +152,13 @@ impl<'a> AdvancedOptions<'a> {
     }
 
     /// Renders the checkbox of a setting that is true or false.
-    fn switch(&self, name: &str, label: &str, hint: &str, value: bool) -> Markup {
+    fn switch(&self, name: &str, label: &str, hint: &str, value: bool) -> Html {
         Field::new(name, label)
             .hint(hint)
             .checkbox(value, self.errors)
     }
 
-    fn name_field(&self) -> Markup {
+    fn name_field(&self) -> Html {
         let field = Field::new("name", "Name")
             .value(&self.settings.name)
             .max_length(MAX_NAME_LENGTH);
@@ -171,7 +171,7 @@ impl<'a> AdvancedOptions<'a> {
         }
     }
 
-    pub fn conditions_field(&self) -> Markup {
+    pub fn conditions_field(&self) -> Html {
         Field::new("where", "Only if")
             .hint(
                 "Conditions on the event, such as `data.amount>=1000`, or a whole filter in JSON.",
@@ -181,7 +181,7 @@ impl<'a> AdvancedOptions<'a> {
             .input(self.errors)
     }
 
-    fn ordering_key_field(&self) -> Markup {
+    fn ordering_key_field(&self) -> Html {
         let (_, text) = self.entered.ordering();
         let mut hint = "Events with the same value of this field are sent one at a time, in order. \
                         You can copy a field’s path from any payload, and give up to four, separated \
@@ -199,13 +199,13 @@ impl<'a> AdvancedOptions<'a> {
 
     /// The choice of the first event. For a source's first subscription, it moves here from "More
     /// options", because nothing else would ever send the stored events.
-    pub fn stored_events_offer(&self) -> Markup {
+    pub fn stored_events_offer(&self) -> Html {
         html! { div id="start-offer" data-of-source {
             @if self.unsent.is_some() { (self.start_field()) }
         } }
     }
 
-    fn start_field(&self) -> Markup {
+    fn start_field(&self) -> Html {
         let after = self.unsent.map_or(0, |unsent| unsent.after).to_string();
         let mut starts = vec![("latest", "New events only")];
         if after != "0" {
@@ -224,7 +224,7 @@ impl<'a> AdvancedOptions<'a> {
     }
 
     /// The format of alerts, which only the relay's own source has.
-    pub fn format_field(&self) -> Markup {
+    pub fn format_field(&self) -> Html {
         html! { div id="alert-format" data-of-source {
             @if self.entered.source == SYSTEM_SOURCE {
                 (alerts::format_field(self.settings.format.as_str(), self.errors))
@@ -232,7 +232,7 @@ impl<'a> AdvancedOptions<'a> {
         } }
     }
 
-    fn speed_fields(&self) -> Markup {
+    fn speed_fields(&self) -> Html {
         let entered = self.entered;
         let settings = &self.settings;
         let rate = settings.rate.map(|rate| rate.to_string());
@@ -289,7 +289,7 @@ impl<'a> AdvancedOptions<'a> {
         }
     }
 
-    fn failure_fields(&self) -> Markup {
+    fn failure_fields(&self) -> Html {
         let settings = &self.settings;
         let schedule = retry_schedule::write(settings.retry.as_ref());
         let statuses: Vec<String> = settings
@@ -319,7 +319,7 @@ impl<'a> AdvancedOptions<'a> {
     }
 
     /// Renders a checkbox whose value is a number of bytes, or 0 if it is not checked.
-    fn recorded_responses_field(&self) -> Markup {
+    fn recorded_responses_field(&self) -> Html {
         let is_on = self.settings.recorded_response_bytes > 0;
         let bytes = if is_on {
             self.settings.recorded_response_bytes
@@ -346,7 +346,7 @@ impl<'a> AdvancedOptions<'a> {
         }
     }
 
-    fn request_fields(&self) -> Markup {
+    fn request_fields(&self) -> Html {
         let settings = &self.settings;
 
         html! {
@@ -387,7 +387,7 @@ impl<'a> AdvancedOptions<'a> {
         }
     }
 
-    fn signing_field(&self) -> Markup {
+    fn signing_field(&self) -> Html {
         let mut schemes = SIGNING.to_vec();
         let mut chosen = self.settings.signing.as_str();
         if self.entered.subscription.is_none() {
@@ -424,7 +424,7 @@ impl<'a> AdvancedOptions<'a> {
     }
 }
 
-fn retry_field(context: &RequestContext, text: &str, errors: &FormErrors) -> Markup {
+fn retry_field(context: &RequestContext, text: &str, errors: &FormErrors) -> Html {
     let default = retry_schedule::of_relay(context);
     let hint = format!(
         "The waits between attempts, such as “5s, 1m, 2h”, or “none”. Leave empty for the default: \

@@ -19,7 +19,7 @@ use hooks_filter::Filter;
 use hooks_inspector_api::push::ExcludedBy;
 use hooks_inspector_api::sources::UnsentEvents;
 use hooks_push_api::settings::SubscriptionSettings;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 use time::{Duration, OffsetDateTime};
 
@@ -80,7 +80,7 @@ impl FormPreview {
         }
     }
 
-    pub fn render(&self, context: &RequestContext, entered: &FormInput<'_>) -> Markup {
+    pub fn render(&self, context: &RequestContext, entered: &FormInput<'_>) -> Html {
         let card = html! { div.card { @match (&self.filter_error, &self.dry_run) {
             (Some(error), _) => div.empty { p { (sentence(&message_without_field(error))) } },
             (None, None) => div.empty {
@@ -110,7 +110,7 @@ impl FormPreview {
         context: &RequestContext,
         entered: &FormInput<'_>,
         dry_run: &FilterDryRun,
-    ) -> Markup {
+    ) -> Html {
         let preview = &dry_run.preview;
         let newest = counted(preview.checked, "event");
         let share = preview.matching as f64 / preview.checked as f64 * 100.0;
@@ -183,7 +183,7 @@ fn message_without_field(error: &Error) -> String {
     messages.join("; ")
 }
 
-fn exclusion(excluded: &ExcludedBy) -> Markup {
+fn exclusion(excluded: &ExcludedBy) -> Html {
     html! {
         (counted(excluded.events, "event"))
         @if excluded.unreadable { " excluded, because " (excluded.condition) }

@@ -8,7 +8,7 @@ use crate::ui::form_errors::FormErrors;
 use crate::ui::icons::icon;
 use crate::ui::wording::grouped;
 use hooks_filter::Filter;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ struct TypeGroup<'a> {
     types: Vec<TypeCount<'a>>,
 }
 
-pub fn field(choice: &FilterChoice, dry_run: Option<&FilterDryRun>, errors: &FormErrors) -> Markup {
+pub fn field(choice: &FilterChoice, dry_run: Option<&FilterDryRun>, errors: &FormErrors) -> Html {
     let no_types = BTreeMap::new();
     let groups = groups(choice, dry_run.map_or(&no_types, |dry_run| &dry_run.types));
     let checked = dry_run.map_or(0, |dry_run| dry_run.preview.checked);
