@@ -9,7 +9,6 @@ pub mod logging;
 pub mod production;
 mod runtime;
 mod settings;
-#[cfg(feature = "spans")]
 pub mod spans;
 
 pub use error::StartError;

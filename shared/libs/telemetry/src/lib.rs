@@ -6,7 +6,5 @@ pub mod log_limit;
 pub mod logging;
 pub mod metrics;
 pub mod readiness;
-pub mod tasks;
-
-#[cfg(feature = "spans")]
 pub mod span_export;
+pub mod tasks;

@@ -48,25 +48,29 @@ pub fn product_crates() -> Vec<PathBuf> {
 
 /// The output of `cargo metadata`, without other people's packages.
 pub fn metadata() -> Value {
+    let arguments = ["metadata", "--format-version=1", "--no-deps", "--offline"];
+    serde_json::from_str(&cargo(&root(), &arguments)).expect("cargo metadata prints JSON")
+}
+
+/// The output of `cargo tree` in `folder`, as a plain list.
+pub fn cargo_tree(folder: &Path, options: &[&str]) -> String {
+    let arguments = [&["tree", "--prefix=none", "--color=never"], options].concat();
+    cargo(folder, &arguments)
+}
+
+fn cargo(folder: &Path, arguments: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
-        .args([
-            "metadata",
-            "--format-version",
-            "1",
-            "--no-deps",
-            "--offline",
-            "--manifest-path",
-        ])
-        .arg(root().join("Cargo.toml"))
+        .args(arguments)
+        .current_dir(folder)
         .output()
-        .expect("run cargo metadata");
+        .expect("run cargo");
     assert!(
         output.status.success(),
         "{}",
         String::from_utf8_lossy(&output.stderr)
     );
 
-    serde_json::from_slice(&output.stdout).expect("cargo metadata prints JSON")
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// The contents of all Rust files below `folder`, without their tests.

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 use crate::Findings;
-use crate::repository::{crates_in, metadata, relative, root, sources};
+use crate::repository::{cargo_tree, crates_in, metadata, relative, root, sources};
 
 /// The folders of the three services that share only the schema and `shared/`.
 const SERVICES: [&str; 3] = ["ingest", "subscribe", "push-worker"];
@@ -111,20 +110,7 @@ fn is_driver_or_server(package: &str) -> bool {
 /// The packages that the crate in `folder` links when it is built alone. `cargo metadata` can't
 /// tell, because it merges the features that all members of the workspace select.
 fn linked_packages(folder: &Path) -> BTreeSet<String> {
-    let output = Command::new(env!("CARGO"))
-        .args([
-            "tree", "--edges", "normal", "--prefix", "none", "--color", "never",
-        ])
-        .current_dir(folder)
-        .output()
-        .expect("run cargo tree");
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-
-    String::from_utf8_lossy(&output.stdout)
+    cargo_tree(folder, &["--edges", "normal"])
         .lines()
         .filter_map(|line| Some(line.split_once(' ')?.0.to_owned()))
         .collect()

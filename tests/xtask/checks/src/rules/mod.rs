@@ -2,6 +2,7 @@
 
 mod dependencies;
 pub mod descriptions;
+mod features;
 mod imports;
 mod line_endings;
 mod links;
@@ -14,6 +15,7 @@ use crate::Findings;
 pub fn check() -> Findings {
     let findings = [
         dependencies::check(),
+        features::check(),
         imports::check(),
         line_endings::check(),
         links::check(),

@@ -1,0 +1,1 @@
+//! This crate has no code. Its `Cargo.toml` selects features of other crates, and says why.
