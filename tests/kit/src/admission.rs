@@ -4,7 +4,6 @@
 //! up on a statement or a sender, and the test would fail although nothing is wrong.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use std::cell::Cell;
 use std::sync::{Condvar, Mutex, Once, PoisonError};
 
 /// Tests mostly wait, so a core carries several. With 16, commits took more than five seconds.
@@ -17,16 +16,8 @@ static RUNNING: Mutex<usize> = Mutex::new(0);
 static HAS_ENDED: Condvar = Condvar::new();
 
 thread_local! {
-    static IS_ALONE: Cell<bool> = const { Cell::new(false) };
     /// Each test has a thread of its own, so this is dropped when the test ends.
     static SLOT: Slot = Slot::take();
-}
-
-/// Blocks until no other test uses servers, and keeps them waiting. Call it first in a test whose
-/// single responses take seconds of CPU time.
-pub fn run_alone() {
-    IS_ALONE.set(true);
-    enter();
 }
 
 /// Blocks until the machine has room for the calling test. Later calls return at once.
@@ -55,28 +46,27 @@ fn raise_descriptors() {
     }
 }
 
-/// The number of places that a test occupies.
-struct Slot(usize);
+/// The place of a running test.
+struct Slot;
 
 impl Slot {
     fn take() -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let capacity = cores * TESTS_PER_CORE;
-        let places = if IS_ALONE.get() { capacity } else { 1 };
 
         let running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
         let mut running = HAS_ENDED
-            .wait_while(running, |running| *running + places > capacity)
+            .wait_while(running, |running| *running >= capacity)
             .unwrap_or_else(PoisonError::into_inner);
 
-        *running += places;
-        Self(places)
+        *running += 1;
+        Self
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        *RUNNING.lock().unwrap_or_else(PoisonError::into_inner) -= self.0;
+        *RUNNING.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
         HAS_ENDED.notify_all();
     }
 }

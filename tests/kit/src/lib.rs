@@ -33,7 +33,6 @@ pub mod sse;
 pub mod tokens;
 mod until;
 
-pub use admission::run_alone;
 pub use until::{Observation, TIMEOUT, until, until_done};
 
 /// The size of a large case: the number in the environment variable `name`, or `default`.

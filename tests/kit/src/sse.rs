@@ -7,11 +7,8 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout_at;
 
+use crate::TIMEOUT;
 use crate::http::{Head, RawConnection, RawResponse, request};
-
-/// How long the head of a stream may take. Tests set longer deadlines to show that a service does
-/// not wait for them.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One message of a stream.
 #[derive(Debug, Clone, PartialEq)]
@@ -119,11 +116,11 @@ impl Stream {
             .unwrap_or_else(|error| panic!("ask for {path}: {error}"));
 
         let head = connection
-            .recv_head(HEAD_TIMEOUT)
+            .recv_head(TIMEOUT)
             .await
             .unwrap_or_else(|error| panic!("get {path}: {error}"));
         if head.word(1) != "200" {
-            return Err(connection.recv_body(head, HEAD_TIMEOUT).await);
+            return Err(connection.recv_body(head, TIMEOUT).await);
         }
         assert!(
             head.is_chunked(),

@@ -3,7 +3,8 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// How long a test waits for anything. It is longer than any step takes on a busy machine.
+/// How long a test waits for anything. It is longer than any step takes on a busy machine. To show
+/// that a service doesn't wait for one of its own deadlines, make that deadline longer than this.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The first pause between probes. Each later pause is longer, up to [`MAX_PAUSE`].

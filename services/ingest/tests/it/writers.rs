@@ -16,7 +16,7 @@ async fn behind_a_proxy(writers: usize) -> (Relay, Proxy) {
     let db = TestDb::create().await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
-    let yaml = format!("ingest: {{writers: {writers}, commit_deadline: 60s}}{SOURCES}");
+    let yaml = format!("ingest: {{writers: {writers}, commit_deadline: 10m}}{SOURCES}");
     let relay = ingest_on(db, &proxy.url(&url), &yaml).await;
 
     assert_eq!(store_plain(&relay, "0").await, 1);

@@ -134,7 +134,6 @@ fn is_copied_header(name: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset() {
-    hooks_testkit::run_alone();
     let samples = sample_of_each_preset();
     let sources: Map<String, Value> = samples
         .iter()

@@ -17,7 +17,7 @@ use crate::test_app::{As, Browser, TestApp};
 use hooks_inspector_domain::push::subscriptions::MAX_REKEYED;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::relay::replay_request;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use plans::mark;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -144,7 +144,7 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     mark(&db.client().await, "the start").await;
     let before = newest_sample(&db).await;
     let app = TestApp::on(db, "").await;
-    until(Duration::from_secs(60), "the first sample", async || {
+    until(TIMEOUT, "the first sample", async || {
         newest_sample(&app.db).await > before
     })
     .await;

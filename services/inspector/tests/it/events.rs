@@ -2,6 +2,7 @@
 
 use crate::support::events::{all, sequences};
 use crate::support::test_app::{As, Stored, TestApp};
+use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawConnection, request};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -119,7 +120,7 @@ async fn event_is_shown_completely_with_masked_credentials() {
 }
 
 async fn next_chunk(connection: &mut RawConnection) -> String {
-    let chunk = tokio::time::timeout(Duration::from_secs(20), connection.recv_chunk()).await;
+    let chunk = tokio::time::timeout(TIMEOUT, connection.recv_chunk()).await;
     String::from_utf8(chunk.expect("in time").expect("a chunk")).expect("text")
 }
 

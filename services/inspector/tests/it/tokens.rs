@@ -1,8 +1,8 @@
 //! Tests the API for tokens.
 
 use crate::support::test_app::{As, TestApp};
+use hooks_testkit::TIMEOUT;
 use serde_json::json;
-use std::time::Duration;
 
 #[tokio::test]
 async fn administrator_creates_lists_and_revokes_tokens() {
@@ -326,6 +326,6 @@ async fn revocation_notifies_the_subscribe_service() {
         .await;
     assert_eq!(response.status, 204);
 
-    let hint = tokio::time::timeout(Duration::from_secs(10), hints.recv()).await;
+    let hint = tokio::time::timeout(TIMEOUT, hints.recv()).await;
     assert_eq!(hint, Ok(Some(hooks_core::db::ChangeHint::Tokens)));
 }

@@ -3,7 +3,7 @@
 use crate::support::search::{SOURCES, search, store};
 use crate::support::test_app::{As, TestApp};
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -355,7 +355,7 @@ async fn erasure_removes_the_entries_that_the_indexer_is_writing() {
         let waiting = "select from pg_locks where locktype = 'advisory' and not granted
             and database = (select oid from pg_database where datname = current_database())";
         let is_waiting = async || !app.db.query(waiting, &[]).await.is_empty();
-        until(Duration::from_secs(20), "the erasure to wait", is_waiting).await;
+        until(TIMEOUT, "the erasure to wait", is_waiting).await;
 
         let write = "insert into search_terms select * from pending";
         indexer.batch_execute(write).await.expect("the entries");
@@ -420,7 +420,7 @@ async fn indexer_waits_for_the_end_of_a_burst_and_search_misses_nothing() {
         .expect("unlocked");
     // A round that indexes looks twice.
     let enough = looks(&app).await + 3;
-    until(Duration::from_secs(20), "further rounds", async || {
+    until(TIMEOUT, "further rounds", async || {
         looks(&app).await >= enough
     })
     .await;

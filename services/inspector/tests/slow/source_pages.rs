@@ -5,9 +5,8 @@ use crate::support::source_pages::{Admin, SECRET, assert_has, between, result_li
 use crate::support::test_app::{As, Stored};
 use hooks_ingest_api::recovery::RecoveryReport;
 use hooks_testkit::relay::replay_request;
-use hooks_testkit::until;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 const RECOVERY_IS_OFF: &str = r#"id="recovery">Off"#;
 
@@ -274,7 +273,7 @@ async fn invalid_source_needs_attention_and_only_administrators_see_why() {
         .await;
 
     for path in ["/", "/sources", "/sources/pay", "/sources/pay/setup"] {
-        until(Duration::from_secs(30), path, async || {
+        until(TIMEOUT, path, async || {
             let page = ada.page(path).await;
             if page.contains("with 503: its key is missing.") {
                 Ok(())

@@ -10,7 +10,6 @@ use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 #[tokio::test]
 async fn event_is_sent_again_if_the_worker_dies_before_recording() {
@@ -118,7 +117,7 @@ async fn sigterm_finishes_open_requests_and_returns_unsent_claims() {
     .await;
     assert_eq!(rig.count("processing").await, 5);
     gate.open();
-    assert!(worker.wait_exit(Duration::from_secs(30)).await.success());
+    assert!(worker.wait_exit(TIMEOUT).await.success());
     assert_eq!(rig.count("delivered").await, 5);
     assert_eq!(rig.count("pending").await, 20);
 

@@ -312,7 +312,7 @@ async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
         let running = app::build(config, keyring, &Addresses::free(), dependencies)
             .await
             .expect("starts");
-        until(Duration::from_secs(20), "the first round", async || {
+        until(TIMEOUT, "the first round", async || {
             let gone = count(&db, "short").await == 0;
             let notes = running.runtime.readiness.notes().join("; ");
             let done = if note.is_empty() {

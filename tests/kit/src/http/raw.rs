@@ -9,10 +9,11 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{Head, Wire, allows_body, dechunk, has_header};
+use crate::TIMEOUT;
 
-/// How long a response may take. Tests set longer deadlines to show that a service does not wait
-/// for them.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long the body of a response may take. A streamed body can be many steps of work, which a
+/// busy machine slows down by any factor.
+const BODY_TIMEOUT: Duration = TIMEOUT.saturating_mul(5);
 
 /// A response as received.
 #[derive(Debug, Clone)]
@@ -126,9 +127,13 @@ impl RawConnection {
     /// Reads one response, which can be an interim one (1xx).
     ///
     /// # Errors
-    /// As [`Self::recv_within`], with a deadline of 20 seconds.
+    /// As [`Self::recv_within`]. The head has [`TIMEOUT`], and the body several times as long.
     pub async fn recv(&mut self) -> io::Result<RawResponse> {
-        self.recv_within(RESPONSE_TIMEOUT, Body::Declared).await
+        let mut response = RawResponse::without_body(self.recv_head(TIMEOUT).await?);
+        timeout(BODY_TIMEOUT, self.read_body(&mut response))
+            .await
+            .map_err(|_| timed_out("complete body", BODY_TIMEOUT))?;
+        Ok(response)
     }
 
     /// Reads one response.

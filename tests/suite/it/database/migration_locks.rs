@@ -1,8 +1,7 @@
 //! A migration that waits for a lock does not stop the running services (migrations/README.md).
 
 use hooks_testkit::db::TestDb;
-use hooks_testkit::until;
-use std::time::Duration;
+use hooks_testkit::{TIMEOUT, until};
 
 #[tokio::test]
 async fn migration_that_waits_for_a_table_lets_services_use_it() {
@@ -19,7 +18,7 @@ async fn migration_that_waits_for_a_table_lets_services_use_it() {
         let waiting = "select exists (select from pg_stat_activity
             where datname = current_database() and wait_event in ('relation', 'PgSleep'))";
         let is_waiting = async || db.query_one(waiting, &[]).await.get::<_, bool>(0);
-        until(Duration::from_secs(30), "the migration waits", is_waiting).await;
+        until(TIMEOUT, "the migration waits", is_waiting).await;
 
         db.execute(
             "insert into audit (actor, action, subject) values ('a', 'b', 'c')",

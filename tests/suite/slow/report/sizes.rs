@@ -43,7 +43,6 @@ async fn backlog() -> Relay {
 
 #[tokio::test]
 async fn every_event_is_counted_and_listed_once_across_batches() {
-    hooks_testkit::run_alone();
     let relay = backlog().await;
 
     let table = ctl(&relay, "report").await.stdout;
@@ -117,7 +116,6 @@ async fn flood_of_types_costs_rows_but_not_the_totals() {
 
 #[tokio::test]
 async fn count_that_outlasts_a_step_is_completed_in_the_same_response() {
-    hooks_testkit::run_alone();
     let relay = backlog().await;
     let names = (0..100).map(|n| format!("extra-{n}"));
     let add = "with added as (
