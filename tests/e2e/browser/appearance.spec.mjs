@@ -2,7 +2,7 @@
 // axe findings. With HOOKS_SHOTS, also saves screenshots in that folder.
 import { expect } from "@playwright/test";
 import { findings, press, signUp, sourceAddress } from "../kit/browser.mjs";
-import { LIGHT_TRACE, SIGNED_OUT, test as base } from "./support/fixtures.mjs";
+import { SIGNED_OUT, test as base } from "./support/fixtures.mjs";
 import { focusProblems } from "./support/focus.mjs";
 import { PAST_SAMPLES } from "./support/history.mjs";
 import { PHONE, reloadUntil, rows, saveShot, statusOf } from "./support/pages.mjs";
@@ -25,7 +25,6 @@ const test = base.extend({
     });
   },
 });
-test.use({ trace: LIGHT_TRACE });
 test.slow();
 
 /** Returns the name of the screenshot. */

@@ -2,11 +2,11 @@
 import { gzipSync } from "node:zlib";
 import { expect } from "@playwright/test";
 import { see } from "../kit/browser.mjs";
-import { LIGHT_TRACE, test } from "./support/fixtures.mjs";
+import { test } from "./support/fixtures.mjs";
 import { checkView, recordLongestTask, rows } from "./support/pages.mjs";
 import { tabAndPress } from "./support/users.mjs";
 
-test.use({ permissions: ["clipboard-read", "clipboard-write"], trace: LIGHT_TRACE });
+test.use({ permissions: ["clipboard-read", "clipboard-write"] });
 
 const ORDER = `{"id": 12345678901234567890123, "id": 2,\r\n\t"created": 1797345068,
   "data": {"order": {"lines": {"first": {"sku": "caf\\u00e9 <b>18</b>", "<img src=x onerror=alert(1)>": 1.10}}}}}`;

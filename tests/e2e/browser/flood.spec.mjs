@@ -1,10 +1,8 @@
 // The live list under a flood of events. It prints what that costs the browser.
 // `HOOKS_FLOOD_SECONDS=60 run browser flood` measures a minute.
 import { expect } from "@playwright/test";
-import { LIGHT_TRACE, test } from "./support/fixtures.mjs";
+import { test } from "./support/fixtures.mjs";
 import { openLive, recordLongestTask, rows } from "./support/pages.mjs";
-
-test.use({ trace: LIGHT_TRACE });
 
 const SECONDS = Number(process.env.HOOKS_FLOOD_SECONDS ?? 3);
 const EVENTS_PER_SECOND = 500;

@@ -28,7 +28,7 @@ export default defineConfig({
     actionTimeout: WAIT_MS,
     navigationTimeout: WAIT_MS,
     screenshot: "only-on-failure",
-    // A trace has the DOM of every step, so a film would only cost CPU time.
-    trace: { mode: "retain-on-failure", screenshots: false },
+    // Copying the DOM at every step costs much CPU time in the tests that pass. `--trace on` does it.
+    trace: { mode: "retain-on-failure", screenshots: false, snapshots: false },
   },
 });

@@ -70,6 +70,8 @@ export default async function startPostgres() {
 
   // Unlike with pg_ctl, the server stays in our process group, so it ends if that is killed.
   const args = ["-D", "data", "-h", "", "-p", "5432", "-k", folder, "-c", "max_connections=500"];
+  // No page depends on durability, and a checkpoint would wait for the disk twice in every test.
+  args.push("-c", "fsync=off", "-c", "full_page_writes=off");
   const server = spawn("postgres", args, { ...options, stdio: "ignore" });
 
   async function remove() {

@@ -8,9 +8,6 @@ import { CONFIGURATION, Relay } from "./relay.mjs";
 /** The `storageState` of a visitor. With `test.use`, the relay has no account at all. */
 export const SIGNED_OUT = { cookies: [], origins: [] };
 
-/** A `trace` without copies of the DOM, for tests that measure a page or press thousands of keys. */
-export const LIGHT_TRACE = { mode: "retain-on-failure", screenshots: false, snapshots: false };
-
 /** Creates Ada's account without a browser, and returns the cookie of her session. */
 async function createAdministrator(relay) {
   const invite = new URL(await relay.run("admin", "init"));
