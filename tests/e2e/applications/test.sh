@@ -9,7 +9,9 @@ need /usr/bin/puma puma /usr/bin/php php-cli tmux tmux
 # These two packages have no command by which `need` could find them.
 /usr/bin/ruby -e 'gem "rails"; gem "sqlite3"' 2>/dev/null || need ruby-rails ruby-rails ruby-sqlite3 ruby-sqlite3
 npm_packages "$here"
-python_packages "$here"
+# Django needs a newer Python than that of Debian 12.
+conda_packages python=3.14
+PATH=$conda_bin:$PATH python_packages "$here"
 
 MORE_PUSH='  record_error_responses: true' start_usual_relay
 { echo '127.0.0.1 host.docker.internal'; grep -v host.docker.internal /etc/hosts; } > "$folder/hosts"
