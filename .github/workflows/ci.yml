@@ -30,7 +30,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: format workflows scripts dependencies lint
+          - steps: format workflows scripts dependencies repository clippy
           - steps: tests scale
           - steps: programs guides clients
           - steps: browser api

@@ -58,11 +58,8 @@ fn test_all(options: &[OsString]) -> Outcome {
 
 /// Runs Clippy, and then checks the rules of the repository and its generated pages.
 fn lint() -> Outcome {
-    let mut clippy = cargo("clippy");
-    // `--all-targets` would leave out the tests with `test = false`. `--benches` has the unit tests.
-    clippy.args(["--workspace", "--lib", "--bins", "--examples", "--benches"]);
-    clippy.args(["--test", "*", "--", "-D", "warnings"]);
-    run(&mut clippy)?;
+    // The alias ends with options for Clippy, which `--manifest-path` must not follow.
+    run(plain_cargo().arg("clippy-all").current_dir(root()))?;
 
     run(&mut build_checks()?)
 }
@@ -98,8 +95,14 @@ fn root() -> PathBuf {
 /// A Cargo command for the whole workspace, whatever the current folder is.
 fn cargo(subcommand: &str) -> Command {
     let manifest = root().join("Cargo.toml");
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let mut cargo = plain_cargo();
     cargo.arg(subcommand).arg("--manifest-path").arg(manifest);
+    cargo
+}
+
+/// Cargo without arguments.
+fn plain_cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
 
     // Build scripts watch the variables that `cargo run` has set for us, and would run again.
     for (name, _) in std::env::vars_os() {
