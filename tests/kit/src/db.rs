@@ -238,6 +238,11 @@ impl TestDb {
     }
 }
 
+/// A prefix for roles that belong to `db` alone, because roles exist once per server.
+pub fn role_prefix(db: &TestDb) -> String {
+    format!("r{}", db.name)
+}
+
 /// The statements that copy what `create database … template` leaves out: the owner, the grants and
 /// the settings of the database.
 fn copy_properties(name: &str) -> String {

@@ -13,6 +13,7 @@ mod admission;
 mod alerts;
 pub mod config;
 pub mod db;
+pub mod dump;
 pub mod edge_cases;
 pub mod events;
 pub mod gate;

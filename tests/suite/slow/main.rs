@@ -17,4 +17,5 @@ mod search;
 mod security;
 mod sources;
 mod sso;
+mod stored_data;
 mod testkit;

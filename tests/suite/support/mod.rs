@@ -28,6 +28,7 @@ pub mod several_hosts;
 pub mod severity;
 pub mod small_relay;
 pub mod sso;
+pub mod stored_data;
 pub mod token_rights;
 pub mod unreadable_events;
 pub mod wrong_key;

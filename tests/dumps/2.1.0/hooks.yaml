@@ -1,0 +1,1 @@
+push: {allow_destinations: [loopback]}
