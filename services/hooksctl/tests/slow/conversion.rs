@@ -1,34 +1,18 @@
-//! `hooksctl migrate` on a database of 1.x. `.ci/run upgrade` converts one that the real 1.2.0 has
-//! filled.
+//! `hooksctl migrate` on the stored dump of 1.2.0. The suite's `stored_data` tests check that the
+//! services then work with its data.
 
 use crate::support::migrate::{
     assert_same, ctl, dump, execute, migrate, migrated_database, role_prefix, text,
 };
 use crate::support::relay::assert_says;
 use hooks_testkit::db::TestDb;
+use hooks_testkit::dump::Dump;
 use hooks_testkit::{TIMEOUT, until};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations");
 
-/// Rows that the conversion has to change.
-const OLD_ROWS: &str = "
-    insert into push_subscriptions (id, name, source, url, secret, created_by)
-    values ('sub_1', 'shop', 'stripe', 'http://a', '', '');
-    insert into audit (actor, action, subject) values ('ada', 'push.paused', 'sub_1');";
-
 async fn database_of_1_2() -> TestDb {
-    // This creates the roles.
-    let db = migrated_database().await;
-    let prefix = role_prefix(&db);
-
-    let empty = format!(
-        "drop schema hooks_relay cascade; create schema hooks_relay authorization {prefix}_owner"
-    );
-    execute(&db, &empty).await;
-
-    let schema = include_str!("../support/schema_of_1_2.sql");
-    execute_as_owner(&db, &schema.replace("PREFIX_", &format!("{prefix}_"))).await;
-    db
+    Dump::of("1.2.0").load().await
 }
 
 async fn execute_as_owner(db: &TestDb, sql: &str) {
@@ -106,6 +90,8 @@ async fn converted_schema_equals_a_new_one() {
 #[tokio::test]
 async fn database_of_a_build_in_between_gets_only_the_remaining_steps() {
     let db = database_of_1_2().await;
+    // Those builds have removed the outbox before step 11.
+    execute(&db, "drop schema hooks cascade").await;
     for file in [
         "from-1.x/prepare.sql",
         "repeatable/helpers.sql",
@@ -141,7 +127,6 @@ async fn database_from_before_1_2_is_left_alone() {
 #[tokio::test]
 async fn interrupted_conversion_changes_nothing() {
     let db = database_of_1_2().await;
-    execute(&db, OLD_ROWS).await;
     let before = dump(&db, &[]).await;
 
     // The grants are the last step, and have to wait for this transaction.
@@ -164,7 +149,9 @@ async fn interrupted_conversion_changes_nothing() {
     assert_same(&before, &dump(&db, &[]).await);
 
     migrate(&db).await.expect_success();
-    let converted = "select on_failure || ' ' || action from subscriptions, audit";
+    let converted = "select on_failure || ' ' || action from subscriptions
+        join audit on subject = subscriptions.id
+        where name = 'shop' and action like '%pause%'";
     assert_eq!(text(&db, converted).await, "continue subscription.pause");
 }
 
@@ -232,11 +219,11 @@ async fn conversion_is_refused_if_a_service_starts_while_it_waits_for_locks() {
 async fn conversion_waits_for_the_open_requests_of_a_stopping_worker() {
     let db = database_of_1_2().await;
     let claimed = "
-        insert into deliveries (id, subscription_id, source, sequence, received_at, state,
-            next_attempt_at, claim_token, claim_expires_at)
-        values ('dlv_1', 'sub_1', 'stripe', 1, now(), 'processing',
-            now(), gen_random_uuid(), now() + interval '1 hour')";
-    execute(&db, &format!("{OLD_ROWS}; {claimed}")).await;
+        update deliveries
+        set state = 'processing', completed_at = null, next_attempt_at = now(),
+            claim_token = gen_random_uuid(), claim_expires_at = now() + interval '1 hour'
+        where source = 'shop'";
+    execute(&db, claimed).await;
 
     let record_result = async {
         let waits = "exists (select from pg_stat_activity
@@ -250,13 +237,14 @@ async fn conversion_waits_for_the_open_requests_of_a_stopping_worker() {
         let record = "update deliveries
             set state = 'delivered', completed_at = now(), claim_token = null,
                 claim_expires_at = null
-            where (select version from claim_protocol) = 1";
+            where source = 'shop' and (select version from claim_protocol) = 1";
         execute(&db, record).await;
     };
     let (output, ()) = tokio::join!(migrate(&db), record_result);
 
     assert_says(&output, 0, &["have stopped: push-worker"]);
-    assert_eq!(text(&db, "select state from deliveries").await, "delivered");
+    let state = "select state from deliveries where source = 'shop'";
+    assert_eq!(text(&db, state).await, "delivered");
 }
 
 #[tokio::test]
@@ -272,29 +260,21 @@ async fn operators_view_is_named_instead_of_dropped() {
     assert_same(&before, &dump(&db, &[]).await);
 }
 
-/// `.ci/run upgrade` has a real outbox. This test has the cases in which more is at stake.
 #[tokio::test]
 async fn outbox_is_dropped_without_stranding_events_or_dropping_the_applications_tables() {
     let db = database_of_1_2().await;
-    let create = format!(
-        "create schema hooks authorization {}_owner",
-        role_prefix(&db)
-    );
-    execute(&db, &create).await;
-    let outboxes = "
-        insert into outboxes (name, seen_at) values ('local', now()), ('remote', now());
-        create table hooks.outbox as select 'waiting' as body;
-        create table hooks.outbox_mover ();
-        create table hooks.publish_sources as select 'shop' as source;
+    let application = "
+        select hooks.publish('orders', 'order.placed', '{}'::jsonb);
+        insert into outboxes (name, seen_at) values ('remote', now());
         create table hooks.of_the_application ();";
-    execute_as_owner(&db, outboxes).await;
+    execute(&db, application).await;
     let tables = "select string_agg(tablename, ' ') from pg_tables where schemaname = 'hooks'";
 
     assert_says(&migrate(&db).await, 4, &["still holds events (1)"]);
     execute(&db, "delete from hooks.outbox").await;
 
     let output = migrate(&db).await;
-    assert_says(&output, 4, &["(local, remote)", "another database"]);
+    assert_says(&output, 4, &["(remote, shop-database)", "another database"]);
     assert!(text(&db, tables).await.contains("outbox_mover"));
     execute(&db, "delete from outboxes").await;
 
@@ -302,11 +282,12 @@ async fn outbox_is_dropped_without_stranding_events_or_dropping_the_applications
     assert_eq!(text(&db, tables).await, "of_the_application");
 }
 
-/// `.ci/run upgrade` has a real outage. This test has the kinds that merge.
+/// The dump has a real outage. This test has the kinds that merge.
 #[tokio::test]
 async fn open_incidents_are_kept_and_subscriptions_with_a_filter_are_named() {
     let db = database_of_1_2().await;
     let alerts = r#"
+        truncate tracked_problems, incidents;
         insert into tracked_problems (kind, subject, subject_kind, severity, since, opened_at)
         values ('blocked', 'both', 'subscription', 'error', now(), null),
             ('retrying', 'both', 'subscription', 'warning', now(), null),

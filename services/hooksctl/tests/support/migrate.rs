@@ -1,16 +1,12 @@
 //! Runs `hooksctl migrate`, and compares the schemas that it leaves.
 
 use hooks_testkit::db::TestDb;
+pub use hooks_testkit::db::role_prefix;
 use hooks_testkit::pg::{self, Cluster};
 use hooks_testkit::process::{Output, run};
 
 pub async fn empty_database() -> TestDb {
     TestDb::empty_on(&Cluster::shared().await).await
-}
-
-/// Roles exist once per server, so each database gets its own.
-pub fn role_prefix(db: &TestDb) -> String {
-    format!("r{}", db.name())
 }
 
 pub async fn execute(db: &TestDb, sql: &str) {
