@@ -2,3 +2,4 @@
 
 mod reload;
 mod unknown_keys;
+mod unwise_settings;
