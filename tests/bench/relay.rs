@@ -65,8 +65,8 @@ impl Testbed {
     pub async fn on(cluster: &Cluster, folder: &str) -> Self {
         let database = TestDb::empty_on(cluster).await;
 
-        // All relays of a run share the roles. Older builds have no option for that, so this writes
-        // what it would.
+        // All relays of a run share the roles. `migrate --take-roles` is only for a copy, so this
+        // gives them to the new database.
         let record = format!(
             "comment on role hooks_owner is 'hooks: the roles of the database {}'",
             database.name()

@@ -1,7 +1,7 @@
 //! The container suite starts the repository's compose stack in real containers and simulates
 //! failures of machines and networks. `.ci/containers` builds the images and runs the suite.
 //! Arguments select scenarios by parts of their names. The upgrade runs only if an argument starts
-//! with `upgrade`, because it needs the images of older releases.
+//! with `upgrade`, because it needs the images of the previous release.
 
 mod engine;
 mod ledger;
@@ -22,12 +22,9 @@ use tokio::task::JoinSet;
 /// How many scenarios run concurrently. They mostly wait, for leases, outages, health checks and
 /// containers.
 const MAX_CONCURRENT: u32 = 3;
-/// These scenarios run alone. Their debug programs must keep up with steady traffic, which takes
-/// most of two cores.
-const NEED_THE_MACHINE: [&str; 2] = [
-    "upgrade_and_rollback_under_load_lose_nothing",
-    "upgrade_from_1_2_delivers_the_backlog",
-];
+/// This scenario runs alone. Its debug programs must keep up with steady traffic, which takes most
+/// of two cores.
+const NEEDS_THE_MACHINE: &str = "upgrade_and_rollback_under_load_lose_nothing";
 
 /// More threads than scenarios, because dropping a stack blocks a thread until its containers are
 /// removed.
@@ -39,7 +36,7 @@ async fn main() -> ExitCode {
     let permits = Arc::new(Semaphore::new(MAX_CONCURRENT as usize));
     let mut running = JoinSet::new();
     for (name, scenario) in scenarios::select(&name_parts) {
-        let is_alone = NEED_THE_MACHINE.contains(&name);
+        let is_alone = name == NEEDS_THE_MACHINE;
         let permit = permits
             .clone()
             .acquire_many_owned(if is_alone { MAX_CONCURRENT } else { 1 })

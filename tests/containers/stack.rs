@@ -108,12 +108,6 @@ impl Stack {
         self
     }
 
-    /// The value that [`Self::set`] has given a variable.
-    pub fn variable(&self, name: &str) -> Option<&str> {
-        let (_, value) = self.env.iter().find(|(known, _)| known == name)?;
-        Some(value)
-    }
-
     /// Makes `psql` run in another compose service.
     pub fn database_is(mut self, service: &'static str) -> Self {
         self.database = service;

@@ -35,13 +35,8 @@ pub fn select(parts: &[String]) -> Vec<(&'static str, Scenario)> {
     selected
 }
 
-const UPGRADE: &[(&str, Scenario)] = scenarios![
-    upgrade::upgrade_and_rollback_under_load_lose_nothing,
-    upgrade::upgrade_from_1_2_delivers_the_backlog,
-    upgrade::upgrade_from_1_2_converts_settings_and_keeps_secrets,
-    upgrade::upgrade_from_1_2_keeps_the_data_of_removed_features,
-    upgrade::upgrade_from_1_2_needs_only_new_key_names,
-];
+const UPGRADE: &[(&str, Scenario)] =
+    scenarios![upgrade::upgrade_and_rollback_under_load_lose_nothing,];
 
 /// The longest come first, so that none runs alone at the end.
 const DEFAULT: &[(&str, Scenario)] = scenarios![

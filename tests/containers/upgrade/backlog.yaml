@@ -1,4 +1,4 @@
-# For the scenarios in scenarios/upgrade/, which add `demo` as a managed source.
+# For the scenario in scenarios/upgrade/, which adds `demo` as a managed source.
 sources: {}
 push:
   retry:

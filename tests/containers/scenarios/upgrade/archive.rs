@@ -1,4 +1,4 @@
-//! A second source, whose events the older release has indexed, and has not delivered.
+//! A second source, whose events the previous release has indexed, and has not delivered.
 
 use super::existing;
 use super::traffic::sequences_at;
@@ -10,9 +10,14 @@ use serde_json::Value;
 /// They fill one block of the search index, and begin the next.
 pub const ARCHIVED_EVENTS: usize = 1_050;
 
-/// Describes the rows of the search index for the first block.
+/// Describes the rows of both tables of the search index for the first block.
 const FIRST_BLOCK: &str = "
-    select count(*), md5(string_agg(terms, '' order by slice)) from search_terms
+    select count(*), md5(string_agg(terms, '' order by slice, terms))
+    from (
+        select source, slice, terms from search_terms
+        union all
+        select source, slice, terms from search_words
+    ) search_index
     where source = 'archive' and slice >= 0";
 
 /// The source `archive`, and a paused subscription of that name.
@@ -34,23 +39,21 @@ impl Archive {
             load::send_one(stack.ingest(), "archive", &id).await;
         }
 
-        let indexed = "select max(last_sequence) from search_terms where source = 'archive'";
-        stack
-            .until_psql(TIMEOUT, indexed, &ARCHIVED_EVENTS.to_string())
-            .await;
+        for table in ["search_terms", "search_words"] {
+            let indexed = format!(
+                "select max(last_sequence) = {ARCHIVED_EVENTS}
+                    and count(*) filter (where slice >= 0) = 64
+                from {table} where source = 'archive'"
+            );
+            stack.until_psql(TIMEOUT, &indexed, "t").await;
+        }
         let first_block = stack.psql(FIRST_BLOCK).await;
-        assert!(first_block.starts_with("64|"), "{first_block}");
 
         Self { first_block }
     }
 
-    /// Checks that this build keeps the old index and adds the words, and that searches find the
-    /// right events before and after that.
+    /// Checks that this build keeps the old index, and that searches find the right events.
     pub async fn assert_searchable(&self, stack: &Stack) {
-        assert_searches_find_events(stack).await;
-
-        let words = "select count(*) from search_words where source = 'archive' and slice >= 0";
-        stack.until_psql(TIMEOUT, words, "64").await;
         assert_searches_find_events(stack).await;
         assert_eq!(stack.psql(FIRST_BLOCK).await, self.first_block);
     }

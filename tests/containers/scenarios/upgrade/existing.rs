@@ -1,6 +1,5 @@
-//! What the older release creates before the upgrade, and the checks that it survives.
+//! What the previous release creates before the upgrade, and the checks that it survives.
 
-use super::releases::RELEASE_1_2;
 use crate::stack::Stack;
 use crate::{ledger, load};
 use hooks_testkit::TIMEOUT;
@@ -33,24 +32,15 @@ pub async fn add_source(stack: &Stack, name: &str) {
 }
 
 /// Adds a subscription to `demo` whose name is also its path at the receiver.
-pub async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
+async fn add_subscription(stack: &Stack, name: &str, options: &[&str]) {
     let url = format!("http://receiver:8090/{name}");
     let args = [&["add", "demo", &url, "--name", name], options].concat();
     subscriptions(stack, &args).await;
 }
 
-/// Runs `hooksctl subscriptions`, by the name that the running release has for it.
+/// Runs `hooksctl subscriptions` of the release that the stack runs.
 pub async fn subscriptions(stack: &Stack, args: &[&str]) {
-    let command = if runs_1_2(stack) {
-        "push"
-    } else {
-        "subscriptions"
-    };
-    stack.hooksctl(&[&[command], args].concat()).await;
-}
-
-fn runs_1_2(stack: &Stack) -> bool {
-    stack.variable("HOOKS_TAG") == Some(RELEASE_1_2)
+    stack.hooksctl(&[&["subscriptions"], args].concat()).await;
 }
 
 /// A subscription whose receiver is down, with given-up deliveries, waiting retries and an open
@@ -58,8 +48,6 @@ fn runs_1_2(stack: &Stack) -> bool {
 pub struct Outage {
     /// The result of [`describe_outage`] before the upgrade.
     description: String,
-    /// The type of the alert that has announced the incident.
-    first_alert: &'static str,
 }
 
 impl Outage {
@@ -87,18 +75,12 @@ impl Outage {
             set failing_since = failing_since - interval '6 minutes' \
             where failing_since is not null returning true";
         stack.until_psql(TIMEOUT, backdate, "t").await;
-        let (kind, first_alert) = if runs_1_2(stack) {
-            ("subscription.failing", "subscription.failing")
-        } else {
-            ("failing", "problem.opened")
-        };
         let open = "with due as (update alert_evaluation set next_at = now())
             select kind from incidents
-            where kind like '%failing' and opened_at is not null and closed_at is null";
-        stack.until_psql(TIMEOUT, open, kind).await;
+            where kind = 'failing' and opened_at is not null and closed_at is null";
+        stack.until_psql(TIMEOUT, open, "failing").await;
 
         Self {
-            first_alert,
             description: describe_outage(stack).await,
         }
     }
@@ -126,8 +108,8 @@ impl Outage {
             select event_type from events
             where source = 'hooks.system' and encode(body, 'escape') like '%: \"failing\"%'
             order by sequence";
-        let expected = format!("{}\nproblem.ended", self.first_alert);
-        stack.until_psql(TIMEOUT, alerts, &expected).await;
+        let expected = "problem.opened\nproblem.ended";
+        stack.until_psql(TIMEOUT, alerts, expected).await;
     }
 }
 
@@ -145,7 +127,7 @@ async fn describe_outage(stack: &Stack) -> String {
             delivery.completed_at, delivery.failure, delivery.attempts
         from incidents incident
         join deliveries delivery on delivery.subscription_id = incident.subject
-        where incident.kind like '%failing'
+        where incident.kind = 'failing'
             and incident.closed_at is null and incident.opened_at is not null
         order by delivery.id";
     stack.psql(sql).await
@@ -176,16 +158,6 @@ impl Session {
         Self {
             cookie: response.cookies().remove(0),
         }
-    }
-
-    /// Submits a form of the console.
-    pub async fn submit(&self, stack: &Stack, path: &str, fields: &[(&str, &str)]) {
-        let headers = [("Cookie", self.cookie.as_str())];
-        let csrf = http::csrf_token(stack.inspector(), &self.cookie).await;
-
-        let fields = [fields, &[("csrf_token", &csrf)]].concat();
-        let response = http::post_form(stack.inspector(), path, &headers, &fields).await;
-        assert!(response.status < 400, "{path}: {}", response.text());
     }
 
     pub async fn assert_signed_in(&self, stack: &Stack) {

@@ -1,28 +1,27 @@
-//! Starts an older release, and changes which release the services run.
+//! Starts the previous release, and changes which release the services run.
 
 use crate::engine::{docker, try_docker};
 use crate::stack::{Stack, tag};
 
 /// The image tag of the previous release.
 pub const PREVIOUS: &str = "previous";
-/// The image tag of the last build of 1.x.
-pub const RELEASE_1_2: &str = "1.2.0";
 /// In the order in which the upgrade guide replaces them.
 pub const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
 
-/// Starts the receiver, and the services with the image tag `release`. `config` names a file in
-/// `tests/containers/upgrade`.
-pub async fn start(release: &str, config: &str) -> Stack {
-    let image = format!("hooks-ingest:{release}");
+/// Starts the receiver, and the services of the previous release.
+pub async fn start_previous() -> Stack {
+    let image = format!("hooks-ingest:{PREVIOUS}");
     assert!(
         try_docker(&["image", "inspect", &image], &[]).await.is_ok(),
         "the image {image} is missing; run `.ci/containers upgrade`"
     );
 
-    let config = format!("./tests/containers/upgrade/{config}");
     let stack = Stack::new(&["upgrade"])
-        .set("HOOKS_CONFIG_FILE", &config)
-        .set("HOOKS_TAG", release)
+        .set(
+            "HOOKS_CONFIG_FILE",
+            "./tests/containers/upgrade/backlog.yaml",
+        )
+        .set("HOOKS_TAG", PREVIOUS)
         .set("TOOLS_TAG", &tag());
     stack.up(&[&SERVICES[..], &["receiver"]].concat()).await;
     stack
@@ -37,19 +36,6 @@ pub async fn replace(stack: &Stack, services: &[&str], release: &str) {
         let running = running_tags(stack, service).await;
         assert_eq!(running, [release], "{service} was not replaced");
     }
-}
-
-/// Follows the guide for 1.2.0: stops all services, migrates, and starts those of this build.
-pub async fn convert(stack: Stack) -> Stack {
-    stack.compose(&[&["stop"], &SERVICES[..]].concat()).await;
-
-    let stack = stack.set("HOOKS_TAG", &tag());
-    let output = stack.hooksctl(&["migrate"]).await;
-    assert!(output.contains("applied the conversion"), "{output}");
-    stack.hooksctl(&["migrate", "--check"]).await;
-
-    replace(&stack, &SERVICES, &tag()).await;
-    stack
 }
 
 /// The image tag of each container of `service`.

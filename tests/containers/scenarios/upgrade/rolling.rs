@@ -25,7 +25,7 @@ const MIGRATION: &str = "
 /// The previous release must keep working with the new schema: before its services are replaced,
 /// beside the new ones, and after a rollback.
 pub async fn upgrade_and_rollback_under_load_lose_nothing() {
-    let stack = releases::start(PREVIOUS, "backlog.yaml").await;
+    let stack = releases::start_previous().await;
     existing::add_source_and_subscriptions(&stack).await;
     let archive = Archive::start(&stack).await;
     let outage = Outage::start(&stack).await;

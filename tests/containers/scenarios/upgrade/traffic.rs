@@ -13,7 +13,7 @@ const SENDERS: usize = 8;
 /// Long enough for a debug build to keep up with each key, including its retries.
 const SENDER_PAUSE: Duration = Duration::from_millis(200);
 /// At least so many events arrive in each step of an upgrade.
-pub const EVENTS_PER_STEP: usize = 60;
+const EVENTS_PER_STEP: usize = 60;
 
 /// Starts the senders, and lets the receiver fail now and then.
 pub async fn start(stack: &Stack) -> BackgroundLoad {
@@ -97,7 +97,7 @@ pub fn sequences_at(received: &[ReceivedRequest], path: &str) -> Vec<u64> {
 }
 
 /// The stored events of one sender.
-pub async fn sequences_of(stack: &Stack, sender: &str) -> Vec<u64> {
+async fn sequences_of(stack: &Stack, sender: &str) -> Vec<u64> {
     let sql = format!(
         "select sequence from events \
          where source = 'demo' and provider_id like '{sender}-%' order by sequence"
