@@ -17,12 +17,6 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-/// The error for the removed section `outboxes`. It explains the upgrade, because just deleting the
-/// section would leave events behind in the outbox.
-const OUTBOX_REMOVED: &str = "hooks no longer has an outbox. Switch your application to publishing \
-    over HTTP, let 1.2.0 drain the outbox, and then drop the schema `hooks` in that database and \
-    remove this section. The upgrade guide has the steps";
-
 /// # Top level
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -129,7 +123,7 @@ pub struct TopLevelKeys {
 /// Reads the top-level keys and the sources. A relative `secret_file` starts in `folder`.
 pub(super) fn read(file: &mut Sections<'_>, folder: &Path, hash: String) -> Config {
     let (keys, errors) = file.reader.read_all::<TopLevelKeys>(file.written);
-    file.errors.extend(errors.into_iter().map(explain_outbox));
+    file.errors.extend(errors);
 
     let database_url = keys.database_url(file.service, file.reader);
     let read_database_url = keys.read_database_url(file.service, file.reader);
@@ -166,13 +160,6 @@ pub(super) fn read(file: &mut Sections<'_>, folder: &Path, hash: String) -> Conf
         service: file.service,
         source_defaults: defaults,
     }
-}
-
-fn explain_outbox(error: FieldError) -> FieldError {
-    if error.field == "outboxes" {
-        return FieldError::new(error.field, OUTBOX_REMOVED);
-    }
-    error
 }
 
 impl TopLevelKeys {

@@ -645,15 +645,3 @@ fn only_the_inspector_needs_the_variables_of_its_secrets() {
         assert!(message.contains(&expected), "{message}");
     }
 }
-
-#[test]
-fn outbox_is_an_error_that_says_how_to_save_its_events() {
-    let text = "database_url: postgres://h/d\noutboxes: {shop: {publish: {shop: [public]}}}\n";
-
-    for service in [Service::Ingest, Service::Subscribe, Service::Hooksctl] {
-        let message = errors(text, service);
-
-        assert!(message.contains("has 1 error"), "{message}");
-        assert!(message.contains("let 1.2.0 drain the outbox"), "{message}");
-    }
-}
