@@ -135,7 +135,6 @@ async function upgradeFromThePreviousChart() {
   await untilSettled({ workers: 2 });
 }
 
-/** Runs `failingUpgrade` with a typo in hooks.yaml, which must neither replace a pod nor leave anything behind. */
 /** The database already has the new schema, so this checks only that Helm creates the pods again. */
 async function allPodsStopForAConversion() {
   const before = namesOf(await servicePods());
@@ -146,6 +145,7 @@ async function allPodsStopForAConversion() {
   assert.deepEqual(survivors, []);
 }
 
+/** Runs `failingUpgrade` with a typo in hooks.yaml, which must neither replace a pod nor leave anything behind. */
 async function withTypo(failingUpgrade) {
   const pods = namesOf(await servicePods());
   const objects = await jobsAndConfigMaps();
