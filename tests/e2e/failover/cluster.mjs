@@ -145,7 +145,7 @@ class Node {
   /** Repeats the search, because a process may fork before its signal arrives. */
   signal(signal) {
     const done = new Set();
-    for (let pids; (pids = this.processes().filter((pid) => !done.has(pid))).length > 0; ) {
+    for (let pids; (pids = this.processes().filter((pid) => !done.has(pid))).length > 0;) {
       for (const pid of pids) {
         done.add(pid);
         try {

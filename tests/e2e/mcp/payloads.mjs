@@ -159,7 +159,7 @@ export async function bodiesAreBoundedAndExact() {
 
   const binary = Buffer.concat([Buffer.from([0xff, 0]), randomBytes(40_000)]);
   const [name, parts] = [await store(binary, { "content-type": "application/octet-stream" }), []];
-  for (let offset = 0; offset !== null; ) {
+  for (let offset = 0; offset !== null;) {
     const { encoding, untrusted, next_offset } = await get({ event: name, offset });
     assert.deepEqual([encoding, untrusted.content_type], ["base64", "application/octet-stream"]);
     parts.push(Buffer.from(untrusted.body, "base64"));

@@ -59,7 +59,10 @@ export class Relay {
     const devFolder = join(this.#folder, ".hooks");
     mkdirSync(devFolder, { mode: 0o700 });
     this.#write("hooks.yaml", configuration);
-    await psql("postgres", `create database ${this.#database} template ${TEMPLATE} strategy file_copy`);
+    await psql(
+      "postgres",
+      `create database ${this.#database} template ${TEMPLATE} strategy file_copy`,
+    );
 
     await once(this.#proxy.listen(0, "127.0.0.1"), "listening");
 
