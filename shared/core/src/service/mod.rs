@@ -11,6 +11,9 @@ mod runtime;
 mod settings;
 pub mod spans;
 
+// Every program has this module, and so gets the same features of the crates that they share.
+use hooks_features as _;
+
 pub use error::StartError;
 pub use runtime::{Addresses, ServiceRuntime};
 pub use settings::{RetentionSettings, ServiceConfig};
