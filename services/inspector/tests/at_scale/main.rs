@@ -25,12 +25,14 @@ use std::time::Duration;
 use time::OffsetDateTime;
 use walk::Places;
 
-/// Looks up the objects whose ids appear in paths. `days_ago` is the middle of the log.
-async fn places(db: &TestDb, days_ago: u32) -> Places {
-    let middle = format!(
-        "select to_char(date_trunc('hour', now() at time zone 'UTC') - interval '{days_ago} days',
-            'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')"
-    );
+/// The middle of the large log. It is counted from the log's start, because the cost of a page
+/// depends on where it begins. This hour has the most expensive page of one type.
+const MIDDLE: &str = "(select began + interval '10 days 20 hours' from fixture.origin)";
+
+/// Looks up the objects whose ids appear in paths. `middle` is SQL for a time within the log.
+async fn places(db: &TestDb, middle: &str) -> Places {
+    let middle =
+        format!("select to_char({middle} at time zone 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')");
     let failed =
         "select min(id) from deliveries where state = 'failed' and subscription_id <> 'sub_down'";
     let pending = "select max(id) from deliveries
@@ -153,7 +155,7 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     let busy = app.user("member", "busy@example.com", &["alpha"]).await;
     let quiet = app.user("member", "quiet@example.com", &["theta"]).await;
     app.db.execute(load::ASSIGN_LAPTOP, &[]).await;
-    let places = places(&app.db, 10).await;
+    let places = places(&app.db, MIDDLE).await;
     let walker = Walker {
         app: &app,
         log: app.db.client().await,

@@ -56,7 +56,7 @@ impl Workload {
         load::run(&db, "vacuum (analyze)").await;
 
         let yaml: String = db.query_one("table fixture.config", &[]).await.get(0);
-        let places = places(&db, 1).await;
+        let places = places(&db, "(date_trunc('hour', now()) - interval '1 day')").await;
         let observer = db.client().await;
         let reset =
             "set pg_stat_statements.track = 'none'; select fixture.pg_stat_statements_reset()";
