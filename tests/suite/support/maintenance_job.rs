@@ -13,3 +13,8 @@ pub fn start_job(db: &TestDb, config: &ConfigFile) -> Service {
         .config(config.path());
     launch.env(URL, db.url_for("maintenance")).start()
 }
+
+pub const OLD_AUDIT_ROW: &str =
+    "insert into audit (at, actor, action, subject) values ('2000-01-01', 'a', 'b', 'c')";
+
+pub const OLD_AUDIT_ROWS: &str = "select count(*) from audit where at < '2001-01-01'";

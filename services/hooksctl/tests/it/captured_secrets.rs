@@ -5,9 +5,6 @@ use crate::support::captured_secrets::{
     FIRST_SECRET, NEW_KEY, OLD_KEY, count_audit_entries, ctl_with_keys, hand_over, start,
 };
 use crate::support::relay::assert_says;
-use hooks_core::ExposeSecret as _;
-use hooks_core::secrets::sealed::Keyring;
-use hooks_core::sources::{SecretBinding, SecretField};
 use hooks_testkit::process::Output;
 use serde_json::{Value, json};
 
@@ -55,66 +52,4 @@ async fn captured_secret_is_shown_once() {
     .expect_success();
     let page: Value = serde_json::from_str(&page.stdout).expect("JSON");
     assert_eq!(page["secret"], json!("secret_of_the_notion_page"));
-}
-
-#[tokio::test]
-async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
-    let relay = start().await;
-    let keys = |text: &str| Keyring::parse(&text.into()).expect("a key");
-    let settings = serde_json::json!({"recover": {"with": "stripe", "key": "sha256:0"}});
-    let binding = SecretBinding::new("shop", r#""meta""#).with_recover(settings.get("recover"));
-    let insert = r#"insert into sources (name, verifier, settings) values ('shop', '"meta"', $1)"#;
-    relay.db.execute(insert, &[&settings]).await;
-
-    let stored = [
-        (
-            SecretField::Secret,
-            "select add_source_secret('shop', $1, 3600)",
-            "signing[2]",
-        ),
-        (
-            SecretField::Secret,
-            "select add_source_secret('shop', $1, 3600)",
-            "signing[1]",
-        ),
-        (
-            SecretField::VerifyToken,
-            "select set_verify_token('shop', $1)",
-            "verify_token",
-        ),
-        (
-            SecretField::RecoverKey,
-            "select set_recover_key('shop', $1)",
-            "recover_key",
-        ),
-    ];
-    for (field, sql, column) in stored {
-        relay
-            .db
-            .execute(sql, &[&binding.seal(&keys(OLD_KEY), field, &column.into())])
-            .await;
-    }
-
-    let reencrypt = async |keys: &str| ctl_with_keys(&relay, keys, &["admin", "reencrypt"]).await;
-    let output = reencrypt(NEW_KEY).await;
-    assert_says(
-        &output,
-        1,
-        &["source shop cannot be read", "HOOKS_SECRET_KEYS"],
-    );
-
-    let output = reencrypt(&format!("{NEW_KEY},{OLD_KEY}")).await;
-    assert_says(&output, 0, &["1 encrypted again"]);
-
-    for (field, _, column) in stored {
-        let sql = format!("select {column} from source_secrets where source = 'shop'");
-        let sealed: Vec<u8> = relay.db.query_one(&sql, &[]).await.get(0);
-        assert_eq!(
-            binding
-                .open(&keys(NEW_KEY), field, &sealed)
-                .expect("the new key")
-                .expose_secret(),
-            column
-        );
-    }
 }

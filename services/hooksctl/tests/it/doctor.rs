@@ -1,9 +1,8 @@
 //! `doctor`: what works, what does not, and how to fix it.
 
-use crate::support::doctor::{CheckResult, doctor, registered_relay, results};
+use crate::support::doctor::{doctor, registered_relay, results};
 use crate::support::relay::{assert_says, store_demo, stream_relay};
 use hooks_testkit::db::TestDb;
-use hooks_testkit::port;
 use hooks_testkit::relay::Program;
 
 #[tokio::test]
@@ -44,36 +43,6 @@ async fn checks_of_a_healthy_installation_pass_but_an_unreadable_list_fails() {
     assert_eq!(by_check["alive: push-worker"].state, "warn", "{output:?}");
     assert_eq!(by_check["problems"].state, "bad", "{output:?}");
     assert_eq!(output.code(), 1, "{output:?}");
-}
-
-#[tokio::test]
-async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
-    let relay = stream_relay("").await;
-
-    let nowhere = format!("http://127.0.0.1:{}", port::free());
-    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &nowhere)]).await;
-    assert_eq!(results(&output)["inspector"].state, "away");
-    assert_eq!(output.code(), 5, "{output:?}");
-
-    relay
-        .db
-        .execute(
-            "insert into schema_versions (version, oldest_build) values (1000, 1000)",
-            &[],
-        )
-        .await;
-    let output = doctor(
-        &relay,
-        &[],
-        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
-    )
-    .await;
-    let CheckResult { state, detail } = &results(&output)["schema"];
-    assert!(
-        state == "bad" && detail.contains("newer build"),
-        "{output:?}"
-    );
-    assert_eq!(output.code(), 1);
 }
 
 #[tokio::test]

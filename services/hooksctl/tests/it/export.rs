@@ -1,67 +1,10 @@
 //! `events export`, and searches with a listener's token.
 
-use crate::support::export::{lines, parsed, sequences};
-use crate::support::relay::{
-    TOKEN, as_admin, as_listener, assert_says, store_demo, stream_relay, whole_relay,
-};
+use crate::support::export::{parsed, sequences};
+use crate::support::relay::{as_listener, stream_relay};
 use hooks_testkit::http::{exchange, request};
-use hooks_testkit::relay::{ADMIN, Program};
-use serde_json::{Value, json};
-
-#[tokio::test]
-async fn continuing_adds_new_events_and_changes_no_other_file() {
-    let relay = stream_relay("").await;
-    store_demo(&relay, "one", b"1").await;
-    store_demo(&relay, "two", &vec![b'x'; 5 << 20]).await;
-    let file = relay.config.dir().join("demo.jsonl");
-    let export = [
-        "events",
-        "export",
-        "demo",
-        "-o",
-        file.to_str().expect("UTF-8"),
-    ];
-    let again = [&export[..], &["--continue"]].concat();
-
-    let output = as_listener(&relay)
-        .run(&["events", "export", "demo", "-o", "-"])
-        .await;
-    assert_says(&output, 2, &["omit the option"]);
-
-    std::fs::write(&file, "{\"sour").expect("half a line");
-    let output = as_listener(&relay).run(&export).await;
-    assert_says(&output, 2, &["already exists", "--continue"]);
-
-    let output = as_listener(&relay).run(&again).await;
-    assert_says(&output, 0, &["Exported 2 events"]);
-
-    let output = as_listener(&relay).run(&again).await;
-    assert_says(&output, 0, &["Exported 0 events"]);
-
-    store_demo(&relay, "three", b"").await;
-    let output = as_listener(&relay).run(&again).await;
-    assert_says(&output, 0, &["Exported 1 event "]);
-
-    let found: Vec<Value> = lines(&file)
-        .map(|line| json!([line["sequence"], line["last"]]))
-        .collect();
-    assert_eq!(json!(found), json!([[1, false], [2, false], [3, true]]));
-
-    let line = |source, sequence| {
-        format!("{{\"source\":\"{source}\",\"sequence\":{sequence},\"last\":false}}\n")
-    };
-    for other in [
-        "notes".to_owned(),
-        "notes\n".to_owned(),
-        line("stripe", 1),
-        line("demo", 2) + &line("demo", 1),
-    ] {
-        std::fs::write(&file, &other).expect("another file");
-        let output = as_listener(&relay).run(&again).await;
-        assert_says(&output, 2, &["was not written by"]);
-        assert_eq!(std::fs::read_to_string(&file).expect("the file"), other);
-    }
-}
+use hooks_testkit::relay::Program;
+use serde_json::json;
 
 #[tokio::test]
 async fn credentials_are_masked_in_exports_and_match_no_search() {
@@ -130,45 +73,4 @@ async fn credentials_are_masked_in_exports_and_match_no_search() {
             "{search}"
         );
     }
-}
-
-#[tokio::test]
-async fn index_and_scan_print_the_same() {
-    let relay = whole_relay("").await;
-    store_demo(&relay, "one", b"{\"to\": \"ada\"}").await;
-    relay
-        .db
-        .execute(
-            "update events set target = '/ingest/demo?token=hidden&a=1'",
-            &[],
-        )
-        .await;
-
-    let search = ["events", "list", "demo", "ada", "--json", "--token"];
-    let scanned = as_listener(&relay)
-        .run(&[&search[..], &[TOKEN]].concat())
-        .await
-        .expect_success();
-    assert_eq!(
-        parsed(&scanned.stdout)[0]["path"],
-        "/ingest/demo?token=***&a=1"
-    );
-
-    let output = as_admin(&relay)
-        .run(&[
-            "events",
-            "list",
-            "dmeo",
-            "ada",
-            "--server",
-            &relay.url(Program::Subscribe),
-        ])
-        .await;
-    assert_says(&output, 3, &["dmeo"]);
-
-    // Only the inspector can respond to this one.
-    let indexed = as_admin(&relay)
-        .run(&[&search[..], &[ADMIN, "--server", "http://127.0.0.1:1"]].concat())
-        .await;
-    assert_eq!(indexed.expect_success().stdout, scanned.stdout);
 }

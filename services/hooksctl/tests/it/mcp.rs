@@ -3,7 +3,7 @@
 
 use crate::support::foreign_folder::Repository;
 use crate::support::mcp::{Agent, store};
-use crate::support::relay::{age_everything, as_listener, assert_says, stream_relay, whole_relay};
+use crate::support::relay::{as_listener, assert_says, whole_relay};
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::relay::{ADMIN, Program};
@@ -75,23 +75,6 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
     agent
         .assert_fails("explain_event", json!({"event": "demo/1"}), "token")
         .await;
-}
-
-#[tokio::test]
-async fn wait_returns_stale_events_and_reports_deleted_ones() {
-    let relay = stream_relay("").await;
-    store(&relay, 3).await;
-    age_everything(&relay).await;
-    let mut agent = Agent::start(as_listener(&relay).env(), &[]).await;
-
-    assert_eq!(agent.event_after(0).await, json!(["demo/1", false]));
-    assert_eq!(agent.event_after(3).await, json!([null, false]));
-    assert_eq!(agent.event_after(i64::MAX).await, json!([null, true]));
-
-    let delete = "delete from events where sequence = 1";
-    relay.db.execute(delete, &[]).await;
-    assert_eq!(agent.event_after(0).await, json!(["demo/2", true]));
-    assert_eq!(agent.event_after(1).await, json!(["demo/2", false]));
 }
 
 #[tokio::test]

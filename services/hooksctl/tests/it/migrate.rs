@@ -1,10 +1,7 @@
 //! `hooksctl migrate`: the schema that it creates, its repeatable files, and databases of other
 //! builds.
 
-use crate::support::migrate::{
-    assert_same, change_files, dump, execute, migrate, migrated_database, text,
-};
-use crate::support::relay::assert_says;
+use crate::support::migrate::text;
 use hooks_core::event::delivery::{DeliveryState, FailureReason};
 use hooks_inspector_api::accounts::PairingState;
 use hooks_inspector_api::audit::AuditOutcome;
@@ -16,31 +13,6 @@ use hooks_push_api::{
 };
 use hooks_testkit::db::TestDb;
 use std::collections::BTreeSet;
-
-#[tokio::test]
-async fn database_with_another_version_of_a_migration_is_not_migrated() {
-    let db = migrated_database().await;
-    change_files(&db).await;
-    execute(
-        &db,
-        "update migration_history set checksum = '1' where version = 103",
-    )
-    .await;
-    let before = dump(&db, &[]).await;
-
-    let output = migrate(&db).await;
-    assert_says(
-        &output,
-        4,
-        &["create_sources differs", "use an official build"],
-    );
-    assert!(
-        !output.stderr.contains("--volumes"),
-        "a released database is worth keeping: {}",
-        output.stderr
-    );
-    assert_same(&before, &dump(&db, &[]).await);
-}
 
 #[tokio::test]
 async fn enums_have_the_values_of_their_check_constraints() {

@@ -41,47 +41,6 @@ async fn samples_have_the_headers_and_encoding_of_their_provider() {
 }
 
 #[tokio::test]
-async fn options_set_body_type_and_id_and_duplicates_are_stored_once() {
-    let relay = stream_relay(OTHERS).await;
-    let file = relay
-        .config
-        .add_file("body.json", "{\"from\":\"a file\"}\n");
-    let data = format!("@{}", file.display());
-    let send = async |args: &[&str]| {
-        as_listener(&relay)
-            .run(&[&["send", "github"], args].concat())
-            .await
-            .expect_success()
-    };
-
-    let first = send(&["--data", &data, "--type", "issues", "--id", "d-1"]).await;
-    assert!(
-        first.stdout.contains("github/1 accepted"),
-        "{}",
-        first.stdout
-    );
-
-    let again = send(&["--data", &data, "--type", "issues", "--id", "d-1"]).await;
-    assert!(
-        again.stdout.contains("github/1 was already there"),
-        "{}",
-        again.stdout
-    );
-
-    let row = relay.db.query_one(
-        "select event_type, provider_id, body from events where source = 'github'",
-        &[],
-    );
-    let row = row.await;
-    assert_eq!(row.get::<_, &str>("event_type"), "issues");
-    assert_eq!(row.get::<_, &str>("provider_id"), "d-1");
-    assert_eq!(row.get::<_, &[u8]>("body"), b"{\"from\":\"a file\"}\n");
-
-    let many = send(&["--count", "3"]).await;
-    assert_eq!(many.stdout.lines().count(), 3);
-}
-
-#[tokio::test]
 async fn errors_name_the_cause() {
     let relay = stream_relay(OTHERS).await;
 

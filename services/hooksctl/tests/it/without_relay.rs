@@ -1,36 +1,11 @@
 //! `send --to` and `replay --file`, in an empty folder and without any service.
 
 use crate::support::relay::assert_says;
-use hooks_testkit::process::{Output, run};
+use crate::support::without_relay::{KEY, ctl, line, plain};
+use hooks_testkit::process::run;
 use hooks_testkit::receiver::{Receiver, Request, Script};
 use hooks_testkit::sign;
-use serde_json::{Value, json};
-
-const KEY: &str = "secret-of-the-handler";
-
-/// A line of an export whose body is its sequence. `changes` replace members.
-fn line(sequence: i64, changes: &Value) -> String {
-    let mut event = json!({
-        "source": "shop", "sequence": sequence, "event_id": "evt_1", "provider_id": "id-1",
-        "event_type": "push", "received_at": "2020-01-01T00:00:00Z", "method": "POST",
-        "path": "/ingest/shop", "headers": [["X-Hub-Signature-256", "sha256=00"]],
-        "body": sequence.to_string(), "body_base64": "", "body_sha256": "00", "last": false,
-    });
-    for (name, value) in changes.as_object().expect("an object") {
-        event[name] = value.clone();
-    }
-    format!("{event}\n")
-}
-
-fn plain(sequence: i64) -> String {
-    line(sequence, &json!({}))
-}
-
-async fn ctl(receiver: &Receiver, command: &str, input: &str) -> Output {
-    let command = format!("{command} --to {}", receiver.url("/hook"));
-    let args: Vec<&str> = command.split(' ').collect();
-    run("hooksctl", &args, &[("KEY", KEY)], input.as_bytes()).await
-}
+use serde_json::json;
 
 fn assert_signed(request: &Request, body: &[u8]) {
     let signature = format!(
@@ -111,34 +86,6 @@ async fn file_chooses_no_host_or_framing_and_sends_no_mask() {
 }
 
 #[tokio::test]
-async fn broken_line_stops_the_replay_with_its_number() {
-    let receiver = Receiver::start().await;
-    let changes = [
-        json!({"method": "GET / HTTP/1.1\r\nA:"}),
-        json!({"method": "CONNECT"}),
-        json!({"path": "/a\nb"}),
-        json!({"headers": [["A", "b\r\nC: d"]]}),
-        json!({"headers": [["A\nB", "***"]]}),
-        json!({"headers": [["A", {"base64": "DQo="}]]}),
-        json!({"headers": vec![["A", "b"]; 257]}),
-        json!({"source": "\u{1b}[2J"}),
-        json!({"sequence": "\u{1b}[2J"}),
-        json!({"body": null}),
-    ];
-    let lines = changes.iter().map(|change| line(2, change));
-
-    for broken in lines.chain(["{\"source\":\n".to_owned()]) {
-        receiver.clear();
-        let file = [plain(1), broken, plain(3)].concat();
-        let output = ctl(&receiver, "replay --file -", &file).await;
-
-        assert_says(&output, 1, &["error: line 2: "]);
-        assert!(!output.stderr.contains('\u{1b}'));
-        assert_eq!(receiver.requests().len(), 1, "{file}");
-    }
-}
-
-#[tokio::test]
 async fn file_that_powershell_has_encoded_is_explained() {
     let receiver = Receiver::start().await;
     let text = format!("\u{feff}{}", plain(1));
@@ -172,29 +119,6 @@ async fn each_failure_has_an_exit_code_and_a_reason() {
         ("send stripe", 2, "--secret-file"),
     ] {
         assert_says(&ctl(&receiver, command, &file).await, code, &[reason]);
-    }
-}
-
-#[tokio::test]
-async fn handler_that_fails_once_fails_the_command_with_its_message() {
-    let page = "<!DOCTYPE html>\n<html>\n<head>\n<title>Error</title>\n</head>\n<body>\n\
-                <pre>TypeError: order is undefined<br> &nbsp;at handle</pre>\n</body>\n</html>";
-
-    for command in ["replay --file -", "send stripe --sign-with stripe:env:KEY"] {
-        let receiver = Receiver::start().await;
-        let fail_once = || [Script::status(500).body(page), Script::status(200)];
-
-        receiver.respond_in_turn("/hook", fail_once());
-        let output = ctl(&receiver, command, &plain(1)).await;
-        assert_says(&output, 1, &[]);
-        let without_markup = " TypeError: order is undefined\n";
-        assert!(output.stdout.contains(without_markup), "{output:?}");
-        assert!(output.stdout.contains("   at handle\n"), "{output:?}");
-        assert_eq!(receiver.requests().len(), 1);
-
-        receiver.respond_in_turn("/hook", fail_once());
-        let retrying = format!("{command} --max-attempts 2");
-        ctl(&receiver, &retrying, &plain(1)).await.expect_success();
     }
 }
 

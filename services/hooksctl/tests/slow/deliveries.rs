@@ -7,7 +7,7 @@ use crate::support::relay::{
 use hooks_push_api::Debounce;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
-use hooks_testkit::{TIMEOUT, port};
+use hooks_testkit::{TIMEOUT, port, until};
 use serde_json::json;
 
 #[tokio::test]
@@ -450,4 +450,183 @@ async fn event_is_called_deleted_only_if_the_inspector_has_none() {
             .await;
         assert!(output.stdout.contains(expected), "{output:?}");
     }
+}
+
+#[tokio::test]
+async fn pending_deliveries_are_cancelled_and_a_pause_is_explained() {
+    let relay = push_relay("  retry: {schedule: [1h]}\n").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/a", Script::status(503).header("Retry-After", "7200"));
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
+    for n in 1..=3 {
+        store_demo(&relay, &format!("id-{n}"), b"{}").await;
+    }
+
+    let pending = wait_for_deliveries(&relay, "a", "pending", 3, 1).await;
+    let explanation = show_delivery(&relay, &pending[0]).await;
+    assert!(
+        explanation.contains("Retry-After")
+            && explanation.contains("responded with 503 Service Unavailable"),
+        "{explanation}"
+    );
+
+    as_admin(&relay)
+        .run(&["subscriptions", "pause", "a", "-r", "too loud"])
+        .await
+        .expect_success();
+    let explanation = show_delivery(&relay, &pending[0]).await;
+    for part in [
+        "The subscription is paused by the API token",
+        "too loud",
+        "hooksctl subscriptions resume a",
+    ] {
+        assert!(explanation.contains(part), "no {part:?} in {explanation}");
+    }
+
+    let output = as_admin(&relay)
+        .run(&["deliveries", "retry", "demo/1"])
+        .await;
+    assert_says(&output, 4, &["paused"]);
+
+    let output = as_admin(&relay)
+        .run(&["deliveries", "cancel", "demo/3"])
+        .await;
+    assert_says(&output, 0, &["cancelled dlv_"]);
+
+    let output = as_admin(&relay)
+        .run(&["deliveries", "cancel", &pending[0]])
+        .await;
+    assert_says(
+        &output,
+        4,
+        &["only one that is waiting, retrying or given up"],
+    );
+
+    let output = as_admin(&relay)
+        .run(&[
+            "deliveries",
+            "cancel",
+            "-s",
+            "a",
+            "--state",
+            "given-up",
+            "--dry-run",
+        ])
+        .await
+        .expect_success();
+    assert_eq!(output.stdout.trim(), "0 deliveries given up");
+
+    let plan = as_admin(&relay)
+        .json(&["deliveries", "cancel", "-s", "a", "--dry-run"])
+        .await
+        .remove(0);
+    assert_eq!(plan["count"], 2);
+
+    let later = as_admin(&relay)
+        .json(&[
+            "deliveries",
+            "cancel",
+            "-s",
+            "a",
+            "--until",
+            "1h",
+            "--dry-run",
+        ])
+        .await
+        .remove(0);
+    assert_eq!(later["count"], 0);
+
+    let output = as_admin(&relay)
+        .run(&["deliveries", "cancel", "-s", "a"])
+        .await;
+    assert_says(&output, 2, &["2 deliveries in the backlog", "--yes"]);
+
+    let output = as_admin(&relay)
+        .run(&["deliveries", "cancel", "-s", "a", "-y"])
+        .await;
+    assert_says(&output, 0, &["cancelled 2"]);
+
+    let list = as_admin(&relay)
+        .run(&["deliveries", "list", "--state", "cancelled", "-n", "2"])
+        .await
+        .expect_success();
+    assert_eq!(
+        list.stdout.matches("Cancelled").count(),
+        2,
+        "{}",
+        list.stdout
+    );
+    assert!(list.stderr.contains("There are more"), "{}", list.stderr);
+}
+
+#[tokio::test]
+async fn relay_replays_events_to_listeners_and_subscriptions() {
+    let relay = whole_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(&relay, "a", &receiver.url("/a"), &[]).await;
+    store_demo(&relay, "one", b"{\"n\":1}").await;
+    wait_for_deliveries(&relay, "a", "delivered", 1, 1).await;
+
+    let listener = as_listener(&relay)
+        .launch(&["tail", "demo", "--after", "latest", "--json"])
+        .start();
+    until(TIMEOUT, "the listener", async || {
+        let row = relay
+            .db
+            .query_one("select count(*) from listeners", &[])
+            .await;
+        row.get::<_, i64>(0) == 1
+    })
+    .await;
+
+    let done = as_admin(&relay)
+        .run(&["replay", "demo/1", "--listeners"])
+        .await;
+    assert_says(&done, 0, &["demo/1 sent to 1 listener"]);
+    let done = as_admin(&relay)
+        .run(&["replay", "demo/1", "--subscription", "a"])
+        .await;
+    assert_says(&done, 0, &["1 event of demo to a: 1 delivered"]);
+
+    let arrived = receiver.wait_for(2, TIMEOUT).await;
+    assert_eq!(arrived[1].header("x-hooks-replay"), Some("1"));
+
+    listener.wait_log("\"replay\":true", TIMEOUT).await;
+
+    let output = as_admin(&relay).run(&["replay", "demo/1"]).await;
+    assert_says(&output, 2, &["--to <URL>", "--subscription", "--listeners"]);
+
+    let both = as_admin(&relay)
+        .run(&["replay", "demo/1", "--to", "3000", "--listeners"])
+        .await;
+    assert_says(&both, 2, &["cannot be used with"]);
+
+    let missing = as_admin(&relay)
+        .run(&["replay", "demo/99", "--subscription", "all"])
+        .await;
+    assert_says(&missing, 3, &["no event demo/99"]);
+
+    let many = as_admin(&relay)
+        .run(&["replay", "-y", "demo/1..9999", "--listeners"])
+        .await;
+    assert_says(&many, 2, &["single events"]);
+
+    // Some of the numbers do not exist.
+    store_demo(&relay, "two", b"{\"n\":2}").await;
+    wait_for_deliveries(&relay, "a", "delivered", 2, 1).await;
+
+    let all = as_admin(&relay)
+        .run(&[
+            "replay",
+            "-y",
+            "demo",
+            "--since",
+            "1h",
+            "--subscription",
+            "a",
+        ])
+        .await
+        .expect_success();
+    assert_says(&all, 0, &["2 events of demo to a: 2 delivered"]);
+    wait_for_deliveries(&relay, "a", "delivered", 2, 2).await;
 }

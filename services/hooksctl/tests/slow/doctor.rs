@@ -408,3 +408,33 @@ async fn limit_of_a_role_and_what_holds_back_vacuum_are_reported_with_their_reme
         "{by_check:?}"
     );
 }
+
+#[tokio::test]
+async fn unreachable_server_exits_with_5_and_other_problems_with_1() {
+    let relay = stream_relay("").await;
+
+    let nowhere = format!("http://127.0.0.1:{}", port::free());
+    let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &nowhere)]).await;
+    assert_eq!(results(&output)["inspector"].state, "away");
+    assert_eq!(output.code(), 5, "{output:?}");
+
+    relay
+        .db
+        .execute(
+            "insert into schema_versions (version, oldest_build) values (1000, 1000)",
+            &[],
+        )
+        .await;
+    let output = doctor(
+        &relay,
+        &[],
+        &[("HOOKS_INSPECTOR", &relay.url(Program::Ingest))],
+    )
+    .await;
+    let CheckResult { state, detail } = &results(&output)["schema"];
+    assert!(
+        state == "bad" && detail.contains("newer build"),
+        "{output:?}"
+    );
+    assert_eq!(output.code(), 1);
+}

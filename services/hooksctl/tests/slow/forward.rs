@@ -461,3 +461,75 @@ async fn self_signed_certificate_is_accepted_with_an_option() {
         interrupt(forward).await;
     }
 }
+
+#[tokio::test]
+async fn event_that_is_interrupted_before_its_response_is_sent_again() {
+    let relay = stream_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond_in_turn("/hook", [Script::hang(), Script::status(200)]);
+    store_demo(&relay, "one", b"1").await;
+
+    let first = forward(&relay, &receiver, &[]);
+    receiver.wait_for(1, TIMEOUT).await;
+    let logs = interrupt(first).await;
+    assert!(
+        logs.contains("0 delivered. The next run continues after demo/0."),
+        "{logs}"
+    );
+
+    let _second = as_listener(&relay)
+        .launch(&["forward", "demo", "--to", &receiver.url("/hook")])
+        .start();
+    receiver.wait_for(2, TIMEOUT).await;
+    assert_eq!(bodies(&receiver), ["1", "1"]);
+}
+
+#[tokio::test]
+async fn event_with_5xx_is_retried_and_then_skipped() {
+    let relay = stream_relay("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond_with("/hook", |request| {
+        Script::status(if request.body == b"poison" { 500 } else { 200 })
+    });
+    store_demo(&relay, "one", b"poison").await;
+    store_demo(&relay, "two", b"fine").await;
+
+    let forward = forward(&relay, &receiver, &["--max-attempts", "2"]);
+    until(TIMEOUT, "the cursor to pass both", async || {
+        cursor_is(&relay, 2)
+    })
+    .await;
+
+    assert_eq!(bodies(&receiver), ["poison", "poison", "fine"]);
+
+    forward.wait_log("given up after 2 attempts", TIMEOUT).await;
+    forward
+        .wait_log("hooksctl replay demo/1 --to", TIMEOUT)
+        .await;
+}
+
+#[tokio::test]
+async fn replayed_event_is_sent_once() {
+    let relay = stream_relay("").await;
+    let receiver = Receiver::start().await;
+    store_demo(&relay, "one", b"1").await;
+    let forward = forward(&relay, &receiver, &[]);
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 1)).await;
+
+    receiver.respond("/hook", Script::status(500));
+    let replay =
+        "with head as (update replay_head set last_number = last_number + 1 returning last_number)
+        insert into replay_requests (number, source, sequence, received_at)
+        select last_number, source, sequence, received_at from events, head";
+    relay.db.execute(replay, &[]).await;
+    relay.db.execute("notify hooks, '!replay'", &[]).await;
+    forward
+        .wait_log("hooksctl replay demo/1 --to", TIMEOUT)
+        .await;
+
+    // A retry would come before the next event.
+    receiver.respond("/hook", Script::status(200));
+    store_demo(&relay, "two", b"2").await;
+    until(TIMEOUT, "the cursor to move", async || cursor_is(&relay, 2)).await;
+    assert_eq!(bodies(&receiver), ["1", "1", "2"]);
+}

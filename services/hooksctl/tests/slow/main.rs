@@ -4,6 +4,7 @@
 #[allow(dead_code, reason = "the quick tests use the rest")]
 mod support;
 
+mod accounts;
 mod captured_secrets;
 mod conversion;
 mod debounce_example;
@@ -18,6 +19,7 @@ mod forward;
 mod forward_reports;
 mod grammar;
 mod input_limits;
+mod irreversible;
 mod managed_sources;
 mod mcp;
 mod migrate;
@@ -32,6 +34,8 @@ mod silent_connections;
 mod sources;
 mod subscriptions;
 mod summaries;
+mod tail;
 mod terminal_output;
 mod time_ranges;
 mod where_option;
+mod without_relay;

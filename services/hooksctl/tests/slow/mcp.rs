@@ -3,8 +3,8 @@
 
 use crate::support::mcp::{Agent, store};
 use crate::support::relay::{
-    SECRET, add_subscription, as_admin, as_listener, store_demo, stream_relay, wait_for_deliveries,
-    whole_relay,
+    SECRET, add_subscription, age_everything, as_admin, as_listener, store_demo, stream_relay,
+    wait_for_deliveries, whole_relay,
 };
 use hooks_push_api::Debounce;
 use hooks_testkit::http::{exchange, get, request};
@@ -539,4 +539,21 @@ async fn finding_reaches_the_terminal_and_the_agent_but_no_log_or_metric() {
             "{text}"
         );
     }
+}
+
+#[tokio::test]
+async fn wait_returns_stale_events_and_reports_deleted_ones() {
+    let relay = stream_relay("").await;
+    store(&relay, 3).await;
+    age_everything(&relay).await;
+    let mut agent = Agent::start(as_listener(&relay).env(), &[]).await;
+
+    assert_eq!(agent.event_after(0).await, json!(["demo/1", false]));
+    assert_eq!(agent.event_after(3).await, json!([null, false]));
+    assert_eq!(agent.event_after(i64::MAX).await, json!([null, true]));
+
+    let delete = "delete from events where sequence = 1";
+    relay.db.execute(delete, &[]).await;
+    assert_eq!(agent.event_after(0).await, json!(["demo/2", true]));
+    assert_eq!(agent.event_after(1).await, json!(["demo/2", false]));
 }

@@ -150,3 +150,28 @@ async fn migrate_leaves_an_application_in_public_alone() {
         "false"
     );
 }
+
+#[tokio::test]
+async fn database_with_another_version_of_a_migration_is_not_migrated() {
+    let db = migrated_database().await;
+    change_files(&db).await;
+    execute(
+        &db,
+        "update migration_history set checksum = '1' where version = 103",
+    )
+    .await;
+    let before = dump(&db, &[]).await;
+
+    let output = migrate(&db).await;
+    assert_says(
+        &output,
+        4,
+        &["create_sources differs", "use an official build"],
+    );
+    assert!(
+        !output.stderr.contains("--volumes"),
+        "a released database is worth keeping: {}",
+        output.stderr
+    );
+    assert_same(&before, &dump(&db, &[]).await);
+}

@@ -8,8 +8,9 @@ use crate::support::relay::{
 };
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::relay::KEYS;
+use hooks_testkit::relay::{KEYS, Relay};
 use hooks_testkit::{TIMEOUT, port, until};
+use serde_json::json;
 
 /// The receiver is down, the user finds out why nothing arrives, the receiver starts, and the event
 /// arrives.
@@ -396,5 +397,171 @@ async fn apply_replaces_only_its_own_subscriptions_and_loses_none() {
     assert!(
         shown.contains("hooks.system") && shown.contains("by the API token “test”"),
         "{shown}"
+    );
+}
+
+#[tokio::test]
+async fn filters_route_events_to_subscriptions() {
+    let relay = push_relay("").await;
+    let receiver = Receiver::start().await;
+    add_subscription(
+        &relay,
+        "large",
+        &receiver.url("/large"),
+        &["--where", "amount>=1000"],
+    )
+    .await;
+    add_subscription(
+        &relay,
+        "small",
+        &receiver.url("/small"),
+        &["--where", r#"{"body": {"amount": {"$lt": 1000}}}"#],
+    )
+    .await;
+
+    for amount in [5, 1000, 7] {
+        store_demo(&relay, "one", format!("{{\"amount\":{amount}}}").as_bytes()).await;
+    }
+    let arrived = receiver.wait_for(3, TIMEOUT).await;
+    let paths: Vec<_> = arrived
+        .iter()
+        .map(|request| (request.path(), request.body.len()))
+        .collect();
+    assert_eq!(
+        paths.iter().filter(|path| **path == ("/large", 15)).count(),
+        1,
+        "{paths:?}"
+    );
+    assert_eq!(
+        paths.iter().filter(|path| **path == ("/small", 12)).count(),
+        2,
+        "{paths:?}"
+    );
+
+    let list = as_admin(&relay)
+        .run(&["subscriptions", "list"])
+        .await
+        .expect_success()
+        .stdout;
+    for part in [" amount>=1000 ", r#" {"body":{"amount":{"$lt":1000}}} "#] {
+        assert!(list.contains(part), "{list}");
+    }
+
+    try_filters_on_stored_events(&relay).await;
+    update_filter(&relay).await;
+    apply_declared_filter(&relay, &receiver).await;
+}
+
+async fn try_filters_on_stored_events(relay: &Relay) {
+    let tried = as_admin(relay)
+        .run(&["filters", "try", "demo", "--where", "amount>=1000"])
+        .await
+        .expect_success()
+        .stdout;
+    let excluded = "2 excluded by body.amount: {\"$gte\":1000}: demo/3, demo/1\n";
+    assert_eq!(
+        tried,
+        format!("1 of the last 3 events match: demo/2\n{excluded}")
+    );
+
+    let printed = as_admin(relay)
+        .json(&[
+            "filters",
+            "try",
+            "demo",
+            "--where",
+            "type=a",
+            "--print-where",
+        ])
+        .await;
+    assert_eq!(printed, [json!({"type": "a"})]);
+
+    let busy = "select count(*) from deliveries where state <> 'delivered'";
+    hooks_testkit::until(TIMEOUT, "the results", async || {
+        relay.db.query_one(busy, &[]).await.get::<_, i64>(0) == 0
+    })
+    .await;
+    let replayed = as_admin(relay)
+        .run(&["replay", "demo/1", "--subscription", "all"])
+        .await;
+    assert_says(
+        &replayed,
+        0,
+        &["filter left out 1 event", "to all matching subscriptions"],
+    );
+
+    let newest = as_admin(relay)
+        .json(&[
+            "filters", "try", "demo", "--where", "amount=7", "--limit", "1",
+        ])
+        .await
+        .remove(0);
+    assert_eq!(newest["checked"], json!(1));
+    assert_eq!(newest["matching"], json!(1));
+
+    let nosuch = as_admin(relay)
+        .run(&["filters", "try", "nosuch", "--where", "amount=7"])
+        .await;
+    assert_says(&nosuch, 3, &["nosuch"]);
+}
+
+async fn update_filter(relay: &Relay) {
+    let wrong = as_admin(relay)
+        .run(&[
+            "subscriptions",
+            "update",
+            "large",
+            "--where",
+            r#"{"body": {"a": {"$gt": true}}}"#,
+        ])
+        .await;
+    assert_says(
+        &wrong,
+        2,
+        &["--where", "where.body.a.$gt: expected a number or a string"],
+    );
+
+    as_admin(relay)
+        .run(&["subscriptions", "update", "large", "--unset=where"])
+        .await
+        .expect_success();
+    assert_eq!(
+        as_admin(relay)
+            .json(&["subscriptions", "show", "large"])
+            .await[0]["where"],
+        json!(null)
+    );
+}
+
+async fn apply_declared_filter(relay: &Relay, receiver: &Receiver) {
+    let declare = |filter: &str| {
+        let url = receiver.url("/small");
+        let declared = format!(
+            "  subscriptions:\n    small: {{source: demo, url: '{url}', where: {filter}}}\n"
+        );
+        relay.config.rewrite(&yaml(&declared));
+    };
+
+    declare("{body: {amount: {$lt: 1000}}}");
+    let output = as_admin(relay).run(&["subscriptions", "apply"]).await;
+    assert_says(&output, 0, &["nothing to do"]);
+
+    declare("amount<1000");
+    let done = as_admin(relay)
+        .run(&["subscriptions", "apply", "--yes"])
+        .await
+        .expect_success();
+    assert!(
+        done.stdout
+            .contains(r#"~ small: where {"body":{"amount":{"$lt":1000}}} → "amount<1000""#),
+        "{}",
+        done.stdout
+    );
+    declare("{body: {amount: {$lt: true}}}");
+    let path = "push.subscriptions.small.where.body.amount.$lt";
+    assert_says(
+        &as_admin(relay).run(&["subscriptions", "apply"]).await,
+        2,
+        &[path],
     );
 }

@@ -1,5 +1,6 @@
 //! What the quick and the slow tests share.
 
+pub mod accounts;
 pub mod captured_secrets;
 pub mod destinations;
 pub mod dev;
@@ -19,4 +20,6 @@ pub mod replay;
 pub mod screen;
 pub mod send;
 pub mod summaries;
+pub mod tail;
 pub mod where_option;
+pub mod without_relay;

@@ -2,13 +2,15 @@
 //! that only these tests trust. Also tests an Amazon SNS subscription from its confirmation to its
 //! first event.
 
+use crate::support::fetch::{
+    AMAZON, NAMES, PLAID, Providers, at, fetcher, get, providers, trusting,
+};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hooks_core::config::{Service, parse};
 use hooks_core::service::{Addresses, RunningService as _};
 use hooks_ingest::app::{self, Running};
 use hooks_ingest::dependencies::Dependencies;
-use hooks_ingest::http::fetch::HttpFetch;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
@@ -24,69 +26,13 @@ use ring::signature::{
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::net::IpAddr;
-use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-const AMAZON: &str = "sns.eu-west-1.amazonaws.com";
-const PLAID: &str = "production.plaid.com";
-const NAMES: [&str; 2] = [AMAZON, PLAID];
 const TOPIC: &str = "arn:aws:sns:eu-west-1:123456789012:orders";
-
-/// A server that plays the role of every provider.
-struct Providers {
-    server: Receiver,
-    pem: String,
-}
-
-impl Deref for Providers {
-    type Target = Receiver;
-
-    fn deref(&self) -> &Receiver {
-        &self.server
-    }
-}
-
-async fn providers() -> Providers {
-    let certificate = Certificate::self_signed(&NAMES);
-    let pem = certificate.pem();
-    Providers {
-        server: Receiver::start_tls(certificate).await,
-        pem,
-    }
-}
-
-/// Resolves the providers' host names to `server` and trusts only the certificate `pem`.
-fn fetcher(server: &Receiver, pem: &str, timeout: Duration) -> HttpFetch {
-    let root = reqwest::Certificate::from_pem(pem.as_bytes()).expect("a certificate");
-    let hosts = [AMAZON, PLAID, "sns.other-name.amazonaws.com"];
-    let builder = || {
-        let builder = reqwest::Client::builder().no_proxy().tls_certs_only([root]);
-        hosts.iter().fold(builder, |builder, host| {
-            builder.resolve(host, server.address())
-        })
-    };
-
-    HttpFetch::with_builder(builder, timeout).expect("a client")
-}
-
-fn trusting(server: &Providers) -> HttpFetch {
-    fetcher(server, &server.pem, TIMEOUT)
-}
-
-async fn get(fetch: &HttpFetch, url: String) -> Result<Vec<u8>, String> {
-    fetch
-        .fetch(FetchRequest { url, json: None })
-        .await
-        .map_err(|error| error.to_string())
-}
-
-fn at(host: &str, path: &str) -> String {
-    format!("https://{host}{path}")
-}
 
 /// An RSA key, because ring cannot generate one. Used only in these tests.
 const SIGNING_KEY: &[u8] = include_bytes!("../../../../tests/vectors/signing_key.der");
@@ -150,48 +96,6 @@ async fn fetch_requires_tls_and_a_trusted_certificate() {
     assert!(get(&fetch, unencrypted).await.is_err(), "without TLS");
 
     assert!(server.requests().is_empty() && plain.requests().is_empty());
-}
-
-#[tokio::test]
-async fn fetch_errors_do_not_contain_the_url() {
-    let server = providers().await;
-    let fetch = trusting(&server);
-    server.respond("/moved", Script::redirect(at(AMAZON, "/elsewhere")));
-    server.respond("/gone", Script::status(404).body("no"));
-    server.respond("/fits", Script::status(200).body(vec![b'x'; 64 * 1024]));
-    server.respond("/long", Script::status(200).body(vec![b'x'; 64 * 1024 + 1]));
-    server.respond(
-        "/endless",
-        Script::endless("chunk of a response", Duration::ZERO),
-    );
-    server.respond("/broken", Script::close());
-
-    for (path, expected) in [
-        ("/moved", "302"),
-        ("/gone", "404"),
-        ("/long", "longer than 65536 bytes"),
-        ("/endless", "longer than 65536 bytes"),
-        ("/broken", AMAZON),
-    ] {
-        let error = get(&fetch, at(AMAZON, &format!("{path}?Token=s3cret")))
-            .await
-            .expect_err(path);
-        assert!(
-            error.contains(expected) && !error.contains("s3cret"),
-            "{path}: {error}"
-        );
-    }
-
-    assert_eq!(
-        get(&fetch, at(AMAZON, "/fits"))
-            .await
-            .map(|body| body.len()),
-        Ok(64 * 1024)
-    );
-    assert!(
-        server.requests_to("/elsewhere").is_empty(),
-        "the redirect was followed"
-    );
 }
 
 #[tokio::test]

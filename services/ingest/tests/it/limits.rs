@@ -1,22 +1,12 @@
 //! Limits for one body, for all bodies together, and for the number of headers.
 
-use crate::support::{
-    SECRET, bare, event_count, hub, ingest_with, plain, post, wait_for_body_bytes,
-};
+use crate::support::limits::SMALL;
+use crate::support::{event_count, hub, ingest_with, post, wait_for_body_bytes};
 use hooks_core::config::DEFAULT_BODY_LIMIT;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::http::{RawConnection, exchange, request};
 use hooks_testkit::relay::Program;
-use hooks_testkit::sign::{STANDARD_WEBHOOKS_SECRET, borrowed};
-
-const SMALL: &str = "
-sources:
-  small: {verifier: github, secret: s3cret-of-the-tests, body_size_limit: 1KiB}
-  large: {verifier: github, secret: s3cret-of-the-tests, body_size_limit: 4MiB}
-  usual: {verifier: {preset: github, body_size_limit: 1MiB}, secret: s3cret-of-the-tests}
-  hub: {verifier: github, secret: s3cret-of-the-tests}
-ingest: {byte_budget: 2MiB}
-";
+use hooks_testkit::sign::borrowed;
 
 fn chunked(source: &str, id: &str, body: &[u8], size: usize) -> Vec<u8> {
     let mut headers = hub(id, body);
@@ -115,35 +105,6 @@ async fn preset_and_source_set_the_body_limit() {
     assert_eq!(length.get::<_, i32>(0), (1 << 20) + 1);
 }
 
-#[tokio::test]
-async fn bodies_of_25_mib_are_accepted_by_default() {
-    let relay = ingest_with(&format!(
-        "sources:
-  lab: {{verifier: gitlab_signing_token, secret: {STANDARD_WEBHOOKS_SECRET}}}
-  custom:
-    verifier: {{type: hmac, signature: ['header:X-Signature'], signed: '{{body}}'}}
-    secret: {SECRET}"
-    ))
-    .await;
-    let body = vec![b'x'; 25 << 20];
-
-    for (source, headers) in [("lab", plain("push", &body)), ("custom", bare(&body))] {
-        let mut connection = RawConnection::connect(relay.address(Program::Ingest)).await;
-        connection
-            .send(&post(source, &headers, &body))
-            .await
-            .expect("send");
-
-        let stored =
-            format!("select max(length(body))::text from events where source = '{source}'");
-        relay.db.wait_for(&stored, &body.len().to_string()).await;
-    }
-
-    let longer = (body.len() + 1).to_string();
-    let response = relay.post("lab", &[("Content-Length", &longer)], b"").await;
-    assert_eq!(response.status, 413);
-}
-
 #[test]
 fn no_preset_has_a_lower_limit_than_the_default() {
     for preset in hooks_verify::presets() {
@@ -181,40 +142,6 @@ async fn small_webhook_that_arrives_slowly_is_not_cut_for_large_uploads() {
 
     small.send(end).await.expect("send");
     assert_eq!(small.recv().await.expect("a response").status, 200);
-}
-
-#[tokio::test]
-async fn unfinished_body_is_cut_for_a_newer_one_and_can_be_resent() {
-    let relay = ingest_with(SMALL).await;
-    let body = vec![b'x'; 1_500_000];
-    let whole = post("large", &hub("first", &body), &body);
-    let mut first = RawConnection::connect(relay.address(Program::Ingest)).await;
-    first.send(&whole[..whole.len() - 1]).await.expect("send");
-    wait_for_body_bytes(&relay, body.len() - 1).await;
-
-    let second = relay
-        .post_signed("large", &hub("second", &body), &body)
-        .await;
-    assert_eq!(second.status, 200, "{}", second.text());
-
-    let cut = first.recv().await.expect("a response");
-    assert_eq!(
-        (cut.status, cut.text()),
-        (
-            503,
-            "not enough memory for this request, send it again\n".into()
-        )
-    );
-    assert!(
-        cut.header("retry-after")
-            .is_some_and(|wait| wait.parse::<u32>().is_ok())
-    );
-    assert!(first.closed_within(TIMEOUT).await);
-
-    let response = exchange(relay.address(Program::Ingest), &whole).await;
-    assert_eq!(response.status, 200);
-    assert_eq!(event_count(&relay, "large").await, 2);
-    wait_for_body_bytes(&relay, 0).await;
 }
 
 #[tokio::test]

@@ -2,19 +2,16 @@
 //! revision.
 
 use crate::support::managed::{
-    MANAGED_SECRET, NEXT_SECRET, assert_retry_later, create, create_github, seal, send, set_secret,
-    start, start_on, wait_for, wait_until_applied,
+    MANAGED_SECRET, NEXT_SECRET, assert_retry_later, create, seal, send, set_secret, start,
+    wait_for, wait_until_applied,
 };
-use crate::support::{SECRET, event_count, hub, post};
+use crate::support::{SECRET, event_count};
 use hooks_core::sources::SecretField;
-use hooks_testkit::db::TestDb;
-use hooks_testkit::http::{exchange, get, request};
+use hooks_testkit::http::get;
 use hooks_testkit::process::Signal;
-use hooks_testkit::proxy::Proxy;
 use hooks_testkit::relay::Program;
 use hooks_testkit::{TIMEOUT, sign, until};
 use serde_json::json;
-use std::time::{Duration, Instant};
 
 #[tokio::test]
 async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
@@ -84,63 +81,6 @@ async fn source_is_created_gets_a_secret_rotates_it_and_is_deleted() {
 }
 
 #[tokio::test]
-async fn webhook_waits_for_the_first_load() {
-    let db = TestDb::create().await;
-    create_github(&db, "repo", json!({})).await;
-    let proxy = Proxy::to_database(&db.url_for("ingest")).await;
-    proxy.delay_by(Duration::from_millis(20));
-    let url = proxy.url(&db.url_for("ingest"));
-
-    let began = Instant::now();
-    let relay = start_on(db, &url).await;
-    let response = send(&relay, "repo", MANAGED_SECRET).await;
-
-    // On an overloaded machine, the load can outlast the wait.
-    let has_waited_in_full = began.elapsed() >= Duration::from_secs(3);
-    assert!(
-        response.status == 200 || has_waited_in_full,
-        "{}",
-        response.text()
-    );
-}
-
-#[tokio::test]
-async fn secret_without_an_overlap_revokes_the_one_from_a_handshake() {
-    let relay = start().await;
-    create(&relay.db, "task", json!("asana"), json!({})).await;
-    wait_until_applied(&relay.db).await;
-
-    let handshake = async || {
-        relay
-            .post_signed(
-                "task",
-                &vec![("X-Hook-Secret".into(), MANAGED_SECRET.into())],
-                b"",
-            )
-            .await
-            .status
-    };
-    let signed_with = async |secret: &str| {
-        let signature = hex::encode(sign::hmac_sha256(secret.as_bytes(), b"{}"));
-        relay
-            .post_signed("task", &vec![("X-Hook-Signature".into(), signature)], b"{}")
-            .await
-            .status
-    };
-
-    assert_eq!(handshake().await, 204);
-
-    set_secret(&relay.db, "task", NEXT_SECRET, 0.0).await;
-    wait_until_applied(&relay.db).await;
-    until(TIMEOUT, "the captured secret to be rejected", async || {
-        signed_with(MANAGED_SECRET).await == 401
-    })
-    .await;
-    assert_eq!(handshake().await, 401);
-    assert_eq!(signed_with(NEXT_SECRET).await, 200);
-}
-
-#[tokio::test]
 async fn handshakes_work_without_a_secret() {
     let relay = start().await;
     let db = &relay.db;
@@ -191,39 +131,4 @@ async fn handshakes_work_without_a_secret() {
     .await;
     wait_until_applied(db).await;
     assert_retry_later(&send(&relay, "task", MANAGED_SECRET).await, "no secret");
-}
-
-#[tokio::test]
-async fn events_are_published_and_credential_locations_are_recorded() {
-    let relay = start().await;
-    let db = &relay.db;
-    create(db, "app", json!("publish"), json!({})).await;
-    create(
-        db,
-        "key",
-        json!({"type": "token", "from": "header:X-Pass"}),
-        json!({}),
-    )
-    .await;
-    let token = "hk_publisher_of_the_tests_0000000000000000000";
-    db.add_token(token, "publish", &["app"]).await;
-    wait_until_applied(db).await;
-
-    let bearer = format!("Bearer {token}");
-    let event = request(
-        "POST",
-        "/publish/app",
-        &[("Authorization", &bearer)],
-        br#"{"type": "a", "data": 1}"#,
-    );
-    let response = exchange(relay.address(Program::Ingest), &event).await;
-    assert_eq!(response.status, 200);
-
-    let webhook = post("app", &hub("d", b"1"), b"1");
-    let response = exchange(relay.address(Program::Ingest), &webhook).await;
-    assert_ne!(response.status / 100, 2);
-
-    assert_eq!(event_count(&relay, "app").await, 1);
-    let with_location = "select from sources where credentials = '{header:X-Pass}'";
-    assert_eq!(db.query(with_location, &[]).await.len(), 1);
 }

@@ -5,7 +5,7 @@ use crate::support::provider::stripe::{KEY, Stripe};
 use crate::support::recovery::{
     assert_recovers, minutes_ago, recover_from, start, start_with, wait_for_events,
 };
-use crate::support::{create_past_days, event_count, hub, wait_for_metric};
+use crate::support::{create_past_days, event_count, wait_for_metric};
 use hooks_testkit::relay::Program;
 use time::{Duration, OffsetDateTime};
 
@@ -35,23 +35,6 @@ async fn command_counts_and_requests_only_what_is_missing() {
         "6 sent, 6 in the log, 0 requested again",
     )
     .await;
-}
-
-#[tokio::test]
-async fn delivery_is_missing_although_another_webhook_has_sent_its_event() {
-    let provider = GitHub::start().await;
-    let relay = start(&provider, "").await;
-    for (guid, status) in [("failed", 502), ("sent-to-an-earlier-url", 200)] {
-        relay
-            .post_signed("hub/other", &hub(guid, b"{}"), b"{}")
-            .await;
-        provider.list(guid, minutes_ago(1), status);
-    }
-
-    let requested = "2 sent, 1 in the log, 1 requested again";
-    assert_recovers(&relay, &["--since", "1h"], requested).await;
-
-    wait_for_events(&relay, 3).await;
 }
 
 #[tokio::test]
@@ -121,19 +104,4 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     assert!(statuses.iter().all(|status| *status == 200), "{statuses:?}");
     assert_eq!(event_count(&relay, "pay").await, 252);
     assert!(!relay.ingest().logs().contains(KEY));
-}
-
-#[tokio::test]
-async fn stripe_events_in_another_api_version_are_fetched_with_a_warning() {
-    let stripe = Stripe::start().await;
-    let relay = start_with(&stripe.source()).await;
-    stripe.fail("evt_old", "invoice.paid", minutes_ago(60));
-    stripe.use_older_version();
-    stripe.fail("evt_new", "invoice.paid", minutes_ago(50));
-
-    let output = recover_from(&relay, "pay", &["--since", "2h"]).await;
-
-    assert!(output.stdout.contains("2 fetched"), "{output:?}");
-    let warning = "1 of the missing events in another API version";
-    assert!(output.stderr.contains(warning), "{output:?}");
 }

@@ -750,3 +750,35 @@ async fn redirect_is_not_followed_to_another_origin_or_in_a_circle() {
     let output = recover(&relay, &[]).await;
     assert!(output.stderr.contains("more than 5 times"), "{output:?}");
 }
+
+#[tokio::test]
+async fn delivery_is_missing_although_another_webhook_has_sent_its_event() {
+    let provider = GitHub::start().await;
+    let relay = start(&provider, "").await;
+    for (guid, status) in [("failed", 502), ("sent-to-an-earlier-url", 200)] {
+        relay
+            .post_signed("hub/other", &hub(guid, b"{}"), b"{}")
+            .await;
+        provider.list(guid, minutes_ago(1), status);
+    }
+
+    let requested = "2 sent, 1 in the log, 1 requested again";
+    assert_recovers(&relay, &["--since", "1h"], requested).await;
+
+    wait_for_events(&relay, 3).await;
+}
+
+#[tokio::test]
+async fn stripe_events_in_another_api_version_are_fetched_with_a_warning() {
+    let stripe = Stripe::start().await;
+    let relay = start_with(&stripe.source()).await;
+    stripe.fail("evt_old", "invoice.paid", minutes_ago(60));
+    stripe.use_older_version();
+    stripe.fail("evt_new", "invoice.paid", minutes_ago(50));
+
+    let output = recover_from(&relay, "pay", &["--since", "2h"]).await;
+
+    assert!(output.stdout.contains("2 fetched"), "{output:?}");
+    let warning = "1 of the missing events in another API version";
+    assert!(output.stderr.contains(warning), "{output:?}");
+}

@@ -5,7 +5,7 @@ use crate::support::rejected_requests::{SOURCES, start, wait_for_rows};
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Signal;
 use hooks_testkit::relay::{KEYS, Program};
-use hooks_testkit::sign;
+use hooks_testkit::{TIMEOUT, sign};
 use hooks_verify::presets;
 use serde_json::Value;
 
@@ -254,5 +254,58 @@ async fn reload_keeps_captured_secrets() {
                 response.text()
             );
         }
+    }
+}
+
+#[tokio::test]
+async fn handshake_secret_survives_a_refresh_that_began_before_it() {
+    let relay = start(SOURCES, KEYS).await;
+
+    // Each refresh reads this view, so it waits for the lock after it has taken its snapshot.
+    let gate = relay.db.client().await;
+    let close = "create or replace view hooks_relay.renewing_subscriptions as
+            select id, coalesce(source, 'none') as source, true as has_secrets
+            from pg_advisory_xact_lock_shared(7) left join hooks_relay.subscriptions on false;
+        select pg_advisory_lock(7)";
+    gate.batch_execute(close).await.expect("close the gate");
+    let waiting_refreshes = "select count(*) from pg_locks
+        where locktype = 'advisory' and objid = 7 and not granted
+            and database = (select oid from pg_database where datname = current_database())";
+    relay.db.wait_for(waiting_refreshes, "1").await;
+
+    let response = relay
+        .post("task", &[("X-Hook-Secret", "captured-in-the-test")], b"{}")
+        .await;
+    assert_eq!(response.status, 204);
+
+    // Once the next refresh waits, ingest has applied the outdated one.
+    let admit_one = "select pg_advisory_unlock(7); select pg_advisory_lock(7)";
+    gate.batch_execute(admit_one).await.expect("open the gate");
+    relay.db.wait_for(waiting_refreshes, "1").await;
+
+    let digest = hex::encode(sign::hmac_sha256(b"captured-in-the-test", b"{}"));
+    let response = relay
+        .post("task", &[("X-Hook-Signature", &digest)], b"{}")
+        .await;
+    assert_eq!(response.status, 200);
+}
+
+#[tokio::test]
+async fn flood_of_unsigned_requests_writes_few_lines_to_the_log() {
+    let relay = crate::support::start_ingest().await;
+
+    for _ in 0..200 {
+        relay.post("pay", &[], b"{}").await;
+        relay.post("unknown", &[], b"{}").await;
+    }
+    // The flood must not hide another source's rejections.
+    relay.post("hub", &[], b"{}").await;
+
+    relay.ingest().wait_log("source=hub", TIMEOUT).await;
+    let logs = relay.ingest().logs();
+    assert!(logs.contains("further rejected requests of pay"), "{logs}");
+    for text in ["request not accepted", "request for unknown source"] {
+        // A slow machine may get into a second minute.
+        assert!(logs.matches(text).count() < 25, "{logs}");
     }
 }

@@ -1,9 +1,13 @@
 //! The sources of these tests, their signed requests, and checks of what ingest has stored.
 
+pub mod bytes;
 pub mod commits;
+pub mod connections;
 pub mod crashes;
 pub mod duplicates;
+pub mod fetch;
 pub mod holding;
+pub mod limits;
 pub mod managed;
 pub mod outages;
 pub mod poison;

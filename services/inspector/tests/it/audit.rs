@@ -1,9 +1,9 @@
 //! The audit log contains every operator's action and every sign-in, including rejected ones, and
 //! never a secret.
 
+use crate::support::audit::successful_json;
 use crate::support::test_app::{As, Browser, PASSWORD, Stored, TestApp};
 use hooks_inspector_api::audit::AuditAction;
-use hooks_testkit::http::RawResponse;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -24,22 +24,6 @@ impl Secrets {
         // The cookie is `<id>.<secret>`. The audit log contains the id.
         self.0
             .extend(cookie.split_once('.').map(|(_, secret)| secret.to_owned()));
-    }
-}
-
-/// Asserts that a request succeeded, and returns its JSON body, or null if it has none.
-fn successful_json(response: &RawResponse) -> Value {
-    assert!(
-        (200..300).contains(&response.status),
-        "{} {}",
-        response.status,
-        response.text()
-    );
-
-    if response.body.is_empty() {
-        Value::Null
-    } else {
-        response.json()
     }
 }
 
@@ -441,47 +425,4 @@ async fn every_action_and_sign_in_is_audited_without_secrets() {
         .try_sign_in("ada@example.com", "a phrase of her own", &[])
         .await;
     assert_eq!(again.status, 303);
-}
-
-#[tokio::test]
-async fn failed_sign_in_has_the_outcome_rejected() {
-    let app = TestApp::open().await;
-    let ada = app.user("admin", "ada@example.com", &[]).await;
-
-    let response = app
-        .try_sign_in("ada@example.com", "not her password", &[])
-        .await;
-    assert_eq!(response.status, 401);
-
-    let entries = successful_json(
-        &app.get(As::Browser(&ada), "/api/audit?outcome=rejected")
-            .await,
-    );
-    assert_eq!(
-        entries["items"].as_array().map(Vec::len),
-        Some(1),
-        "{entries}"
-    );
-    assert_eq!(entries["items"][0]["outcome"], "rejected");
-
-    let page = app
-        .get(As::Browser(&ada), "/audit?outcome=rejected")
-        .await
-        .text();
-    assert!(page.contains("failed to sign in as"), "{page}");
-}
-
-#[tokio::test]
-async fn actor_is_found_by_their_address_in_any_case() {
-    let app = TestApp::open().await;
-    let ada = app.user("admin", "Ada@Example.com", &[]).await;
-
-    let mut pages = Vec::new();
-    for actor in ["ada@example.com", "ADA@EXAMPLE.COM", "Ada@Example.com"] {
-        let path = format!("/api/audit?actor={actor}");
-        pages.push(successful_json(&app.get(As::Browser(&ada), &path).await));
-    }
-
-    assert_eq!(pages[0]["items"][0]["actor"], "Ada@Example.com");
-    assert!(pages.iter().all(|page| *page == pages[0]));
 }

@@ -1,7 +1,7 @@
 //! Tests the pages of events: what they say, and what can be done there.
 
 use crate::support::event_pages::{assert_order, deliver, open, page_text, subscribe};
-use crate::support::test_app::{As, Stored, TestApp};
+use crate::support::test_app::As;
 
 #[tokio::test]
 async fn event_page_starts_with_the_result_and_retries_from_there() {
@@ -83,95 +83,6 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
         elsewhere.header("location"),
         Some(format!("/deliveries/{failed}?done=cancelled").as_str())
     );
-}
-
-#[tokio::test]
-async fn events_are_compared_field_by_field() {
-    let app = TestApp::open().await;
-    let ada = app.user("admin", "ada@example.com", &[]).await;
-    let member = app.user("member", "mem@example.com", &["alpha"]).await;
-
-    let headers = [("Authorization", "Bearer s3cret"), ("X-Region", "eu")];
-    let charge = Stored {
-        kind: Some("charge"),
-        headers: &headers,
-        body: br#"{"amount":1099,"coupon":"SPRING","ok":true}"#,
-        ..Stored::default()
-    };
-    let other = Stored {
-        kind: Some("other"),
-        ..charge
-    };
-    let next = Stored {
-        body: br#"{"amount":2599,"refund":"re_18","ok":true}"#,
-        ..charge
-    };
-    app.store("alpha", "1 hour", &[charge, other, next]).await;
-    app.store(
-        "beta",
-        "1 hour",
-        &[Stored {
-            body: b"\xff",
-            ..other
-        }],
-    )
-    .await;
-    app.indexed().await;
-
-    // Without `with`, it is the previous event of the same type.
-    let page = app.get(As::Browser(&ada), "/events/alpha/3/compare").await;
-    let text = page_text(&page);
-    assert_order(
-        &text,
-        &[
-            "alpha/3 compared with alpha/1 (2 ms earlier)",
-            "3 differences, 3 fields the same",
-            "amount 1099 2599",
-            "refund \"re_18\"",
-            "coupon \"SPRING\"",
-        ],
-    );
-    assert!(!page.text().contains("s3cret"));
-
-    let first = page_text(&app.get(As::Browser(&ada), "/events/alpha/1/compare").await);
-    assert!(
-        first.contains("There is no earlier event of this type."),
-        "{first}"
-    );
-
-    let across = page_text(
-        &app.get(As::Browser(&ada), "/events/alpha/3/compare?with=beta/1")
-            .await,
-    );
-    assert!(across.contains("compared with beta/1"), "{across}");
-
-    for (path, status) in [
-        ("?with=beta/1", 404),
-        ("?with=9", 404),
-        ("?with=x", 404),
-        ("?with=2", 200),
-    ] {
-        let response = app
-            .get(
-                As::Browser(&member),
-                &format!("/events/alpha/3/compare{path}"),
-            )
-            .await;
-        assert_eq!(response.status, status, "{path}");
-    }
-
-    let picked = app
-        .get(As::Browser(&ada), "/events/compare?id=alpha/3&id=alpha/2")
-        .await;
-    assert_eq!(
-        picked.header("location"),
-        Some("/events/alpha/3/compare?with=2")
-    );
-
-    let response = app
-        .get(As::Browser(&ada), "/events/compare?id=alpha/3")
-        .await;
-    assert_eq!(response.status, 400);
 }
 
 #[tokio::test]

@@ -307,31 +307,3 @@ async fn comparison_finds_a_field_after_a_long_list() {
 
     assert_eq!(events.len(), 1);
 }
-
-#[tokio::test]
-async fn search_finds_events_on_both_sides_of_a_failover() {
-    let app = TestApp::open().await;
-    let admin = app.admin_token().await;
-    let stored = Stored::with_body(br#"{"n":5}"#);
-    app.store("alpha", "0 minutes", &[stored, stored]).await;
-    app.db
-        .execute(
-            "update source_heads set last_sequence = 1000002 where source = 'alpha'",
-            &[],
-        )
-        .await;
-    app.store("alpha", "0 minutes", &[stored]).await;
-    app.indexed().await;
-
-    for search in ["body.n=5", "body.n%3E=1"] {
-        let response = app
-            .get(As::Token(&admin), &format!("/api/events?q={search}"))
-            .await;
-        assert_eq!(
-            response.json()["items"].as_array().map(Vec::len),
-            Some(3),
-            "{search}: {}",
-            response.text()
-        );
-    }
-}

@@ -1,6 +1,6 @@
 //! What the list says after a retry. No worker runs, so the tests write the results.
 
-use crate::support::event_pages::{assert_order, subscribe};
+use crate::support::event_pages::assert_order;
 use crate::support::replay_results::attempt;
 use crate::support::retry_outcome::{FAILURES, Incident, assert_no_success};
 
@@ -37,17 +37,4 @@ async fn success_is_reported_only_when_every_delivery_has_arrived() {
             "No subscription has failures",
         ],
     );
-}
-
-#[tokio::test]
-async fn subscription_without_failures_says_nothing_about_the_others() {
-    let incident = Incident::start(1).await;
-    let id = subscribe(&incident.app, &incident.ada, "ci", "latest").await;
-
-    let text = incident
-        .text(&format!("{FAILURES}&subscription={id}"))
-        .await;
-
-    assert_order(&text, &["ci has no failures"]);
-    assert!(!text.contains("No subscription has failures"), "{text}");
 }

@@ -1,7 +1,7 @@
 //! Tests sign-in, sessions and the protection of both.
 
-use crate::support::sign_in::{exhaust_limits, sign_in_with, without_form_keys};
-use crate::support::test_app::{As, PASSWORD, RESET_PASSWORDS, TestApp};
+use crate::support::sign_in::{exhaust_limits, sign_in_with};
+use crate::support::test_app::{As, PASSWORD, TestApp};
 use hooks_testkit::http::exchange;
 use serde_json::json;
 
@@ -87,28 +87,6 @@ async fn malformed_cookie_of_another_application_signs_nobody_out() {
 }
 
 #[tokio::test]
-async fn wrong_password_and_unknown_account_get_the_same_response() {
-    let app = TestApp::open().await;
-    app.user("admin", "ada@example.com", &[]).await;
-
-    let mut texts = Vec::new();
-    for email in ["ada@example.com", "nobody@example.com"] {
-        let response = app.try_sign_in(email, "wrong wrong wrong", &[]).await;
-        assert_eq!(response.status, 401);
-        texts.push(without_form_keys(&response).replace(email, ""));
-    }
-
-    assert_eq!(texts[0], texts[1]);
-    let rejected: Vec<_> = app
-        .audited()
-        .await
-        .into_iter()
-        .filter(|(_, outcome)| outcome == "rejected")
-        .collect();
-    assert_eq!(rejected.len(), 2, "{rejected:?}");
-}
-
-#[tokio::test]
 async fn password_guessing_is_limited_per_account_across_addresses() {
     let app = TestApp::open_with("trusted_proxies: [127.0.0.1]").await;
     app.user("admin", "ada@example.com", &[]).await;
@@ -139,35 +117,6 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
         .await;
     let later = app.try_sign_in("ada@example.com", PASSWORD, &[]).await;
     assert_eq!(later.status, 303, "{}", later.text());
-}
-
-#[tokio::test]
-async fn sign_in_replaces_a_planted_session() {
-    let app = TestApp::open().await;
-    let first = app.user("admin", "ada@example.com", &[]).await;
-
-    // The browser sends a session cookie that an attacker may have planted. Signing in must create
-    // a new session and end that one.
-    let response = sign_in_with(&app, &first.cookie, "ada@example.com", PASSWORD).await;
-
-    let second = app.browser(&response).await;
-    assert_ne!(first.cookie, second.cookie);
-    assert_eq!(app.get(As::Browser(&first), "/api/me").await.status, 401);
-    assert_eq!(app.get(As::Browser(&second), "/api/me").await.status, 200);
-
-    // Invented ids and secrets do not work either.
-    let invented = format!("hooks_session={}.{}", uuid::Uuid::new_v4(), "A".repeat(43));
-    let response = app
-        .send(As::Nobody, "GET", "/api/me", &[("Cookie", &invented)], b"")
-        .await;
-    assert_eq!(response.status, 401);
-
-    let (id, _) = second.cookie.split_once('.').expect("id and secret");
-    let guessed = format!("{id}.{}", "A".repeat(43));
-    let response = app
-        .send(As::Nobody, "GET", "/api/me", &[("Cookie", &guessed)], b"")
-        .await;
-    assert_eq!(response.status, 401);
 }
 
 #[tokio::test]
@@ -355,23 +304,4 @@ async fn unauthenticated_clients_do_not_block_a_sign_up_or_the_polls_of_a_pairin
         .await;
     assert_eq!(response.status, 303);
     assert_eq!(response.head.header_all("set-cookie").len(), 2);
-}
-
-#[tokio::test]
-async fn sign_in_fails_if_a_reset_or_deactivation_overtakes_it() {
-    let deactivate = "select from users for update; update users set deactivated_at = now()";
-
-    for change in [RESET_PASSWORDS, deactivate] {
-        let app = TestApp::open().await;
-        app.user("member", "mem@example.com", &["alpha"]).await;
-        app.db.execute("delete from sessions", &[]).await;
-
-        let sign_in = app.try_sign_in("mem@example.com", PASSWORD, &[]);
-        let response = app.db.overtake(sign_in, change).await;
-
-        assert_eq!(response.status, 401, "{change}");
-        assert!(app.db.query("select from sessions", &[]).await.is_empty());
-        let rejection = ("session.create".to_owned(), "rejected".to_owned());
-        assert!(app.audited().await.contains(&rejection));
-    }
 }

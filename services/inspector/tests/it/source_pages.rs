@@ -2,7 +2,6 @@
 
 use crate::support::source_pages::{Admin, SECRET, assert_has, result_link};
 use crate::support::test_app::Stored;
-use serde_json::{Value, json};
 
 #[tokio::test]
 async fn setup_page_follows_a_source_from_its_creation_to_the_first_event() {
@@ -89,56 +88,4 @@ async fn setup_page_follows_a_source_from_its_creation_to_the_first_event() {
         )
         .await;
     assert_has(&page, &["Waiting for the next event", "stays valid until"]);
-}
-
-#[tokio::test]
-async fn settings_form_saves_only_what_changed() {
-    let ada = Admin::open("").await;
-    ada.add_stripe(SECRET).await;
-    let unchanged = [
-        ("verifier", "stripe"),
-        ("record_rejected", "true"),
-        ("renew_signatures", "true"),
-    ];
-    let edited = [
-        ("retention", "7d"),
-        ("methods", "POST, PATCH"),
-        ("paused", "true"),
-    ];
-
-    assert_has(
-        &ada.submit("/sources/pay/settings", &[unchanged, edited].concat())
-            .await,
-        &["Saved.", "Paused."],
-    );
-
-    let source = ada.source("pay").await;
-    let settings = json!({
-        "verifier": "stripe",
-        "retention": "7d",
-        "methods": ["POST", "PATCH"],
-        "paused": true,
-    });
-    assert_eq!(source["settings"], settings);
-    assert_eq!(source["status"], "active");
-    assert_has(
-        &ada.page("/sources/pay/settings").await,
-        &[r#"value="7d""#, r#"value="POST, PATCH""#],
-    );
-
-    let invalid = [
-        &unchanged[..],
-        &[("retention", "soon"), ("verify_token", "private-t0ken")],
-    ]
-    .concat();
-    let response = ada.post("/sources/pay/settings", &invalid).await;
-    assert_eq!(response.status, 400);
-    assert_has(&response.text(), &["Retention: ", r#"value="soon""#]);
-    assert!(!response.text().contains("private-t0ken"));
-
-    ada.submit("/sources/pay/settings", &unchanged).await;
-    assert_eq!(
-        ada.source("pay").await["settings"]["retention"],
-        Value::Null
-    );
 }

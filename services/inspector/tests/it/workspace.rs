@@ -2,7 +2,7 @@
 
 use crate::support::event_pages::{assert_order, page_text};
 use crate::support::test_app::As;
-use crate::support::workspace::{Mixed, listed, mixed, states};
+use crate::support::workspace::{Mixed, listed, mixed};
 
 #[tokio::test]
 async fn tabs_list_and_count_one_row_for_each_subscription() {
@@ -72,34 +72,4 @@ async fn tabs_list_and_count_one_row_for_each_subscription() {
         &page_text(&page("type=a&counts=1").await),
         &["All 3", "Failures 3", "Waiting 3", "3 matching events"],
     );
-}
-
-#[tokio::test]
-async fn search_or_type_never_widens_a_bulk_action() {
-    let Mixed { app, ada, .. } = mixed().await;
-    let before = states(&app).await;
-
-    for action in ["/deliveries/retry", "/deliveries/cancel"] {
-        for (name, value) in [("type", "a"), ("q", "ch_18")] {
-            let plan = format!("{action}?state=failures&{name}={value}");
-            assert_eq!(app.get(As::Browser(&ada), &plan).await.status, 400);
-
-            let fields = [("all", "1"), ("state", "failures"), (name, value)];
-            assert_eq!(app.form(Some(&ada), action, &fields).await.status, 400);
-        }
-    }
-    assert_eq!(states(&app).await, before);
-
-    for (tab, offers_export) in [
-        ("failures", false),
-        ("waiting", false),
-        ("undelivered", true),
-    ] {
-        let html = app
-            .get(As::Browser(&ada), &format!("/events?state={tab}"))
-            .await
-            .text();
-        assert_eq!(html.contains("/events/export"), offers_export, "{tab}");
-        assert_eq!(html.contains("/events/replay?"), offers_export, "{tab}");
-    }
 }

@@ -1,10 +1,14 @@
 //! Request bodies may only contain the members that the API description lists.
 
 use crate::support::test_app::{As, Browser, Stored, TestApp};
+use hooks_inspector::app::Dependencies;
 use hooks_inspector::http::openapi::{DEFAULT_SERVER, text};
 use hooks_inspector::http::route::Route;
 use hooks_inspector::routes::table;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::http::{RawConnection, request};
 use serde_json::{Value, json};
+use std::time::Duration;
 
 /// The schema of a route's body; null if it takes none.
 fn body_schema(document: &Value, route: &Route) -> Value {
@@ -275,4 +279,44 @@ async fn out_of_range_durations_are_rejected_instead_of_adjusted() {
             response.text()
         );
     }
+}
+
+#[tokio::test]
+async fn slow_body_gets_408_and_closes_the_connection() {
+    let dependencies = Dependencies {
+        body_time: Duration::from_millis(300),
+        ..Dependencies::default()
+    };
+    let app = TestApp::with(TestDb::create().await, "", dependencies).await;
+
+    let host = app.address().to_string();
+    let head = [
+        ("Host", host.as_str()),
+        ("Content-Type", "application/json"),
+    ];
+    let whole = request(
+        "POST",
+        "/api/auth/device/poll",
+        &head,
+        b"{\"device_code\": \"a\"}",
+    );
+
+    let mut connection = RawConnection::connect(app.address()).await;
+    connection
+        .send(&whole[..whole.len() - 1])
+        .await
+        .expect("all but one byte are sent");
+    let response = connection.recv().await.expect("a response");
+
+    assert_eq!(response.status, 408, "{}", response.text());
+    assert_eq!(
+        response.json()["error"]["code"],
+        "slow_body",
+        "{}",
+        response.text()
+    );
+    assert!(
+        connection.closed_within(Duration::from_secs(20)).await,
+        "the connection is closed because the rest of the body is not read"
+    );
 }

@@ -99,3 +99,24 @@ async fn erasure_clears_the_key() {
     let keys: Vec<Option<i64>> = db.query_one(sql, &[]).await.get(0);
     assert_eq!(keys, [None, COUPON.0]);
 }
+
+#[tokio::test]
+async fn retrying_one_group_touches_no_other() {
+    let incident =
+        Incident::with(&[SHIPPING, SHIPPING, COUPON, COUPON, WITHOUT_KEY, WITHOUT_KEY]).await;
+
+    let plan = incident.page("/deliveries/retry", SHIPPING_GROUP).await;
+    assert_order(
+        &plan,
+        &["Retry 2 deliveries", "Newest example KeyError: shipping"],
+    );
+    let form = incident.html("/deliveries/retry", SHIPPING_GROUP).await;
+    assert!(form.contains(&format!("value=\"{SHIPPING_GROUP}\"")));
+
+    incident.confirm("/deliveries/retry", SHIPPING_GROUP).await;
+
+    assert_eq!(incident.retried().await, [1, 2]);
+    let sql = "select count(*) from audit where audit::text like '%ffffffffffffffff%'";
+    let audited_keys: i64 = incident.app.db.query_one(sql, &[]).await.get(0);
+    assert_eq!(audited_keys, 0);
+}

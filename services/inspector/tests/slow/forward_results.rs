@@ -211,3 +211,48 @@ async fn update_of_rows_skips_hidden_sources_and_rejects_bad_ids() {
         assert_eq!(response.status, 400, "{path}");
     }
 }
+
+#[tokio::test]
+async fn page_waits_for_the_result_and_explains_an_old_signature() {
+    let team = Team::with(None).await;
+    let bobs = team.connect(Some("bob"), 3000).await;
+    let sign = "update events set provider_timestamp = received_at";
+    team.app.db.execute(sign, &[]).await;
+
+    team.send(&team.bob, &bobs, 3000).await;
+    let age =
+        |age: &str| format!("update replay_requests set requested_at = now() + interval '{age}'");
+    team.app.db.execute(&age("1 hour"), &[]).await;
+    assert!(
+        team.page(&team.bob, EVENT)
+            .await
+            .contains("Sending to your laptop")
+    );
+
+    // This result is not that of the request.
+    team.app.db.execute(&age("-1 minute"), &[]).await;
+    team.report(&bobs, false, 200, "").await;
+    assert_order(
+        &team.page(&team.bob, EVENT).await,
+        &["No result from your laptop", "--where may exclude"],
+    );
+    assert!(!team.page(&team.eve, EVENT).await.contains("your laptop"));
+
+    team.report(&bobs, true, 400, "").await;
+    assert_order(
+        &team.page(&team.bob, EVENT).await,
+        &[
+            "Failed on your laptop",
+            "localhost:3000 responded with 400",
+            "2 h old",
+            "--sign-with stripe:env:WEBHOOK_SECRET",
+        ],
+    );
+
+    team.report(&bobs, true, 200, "").await;
+    assert!(
+        team.page(&team.bob, EVENT)
+            .await
+            .contains("Your laptop 200 OK")
+    );
+}

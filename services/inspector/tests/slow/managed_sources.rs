@@ -337,3 +337,178 @@ async fn recover_needs_the_secret_again_and_its_key_ends_with_it() {
             && !audit.contains(SECRET)
     );
 }
+
+/// Settings with a combined verifier whose inner verifier has the secret under this key.
+fn nested(key: &str) -> Value {
+    json!({"verifier": {"combine": "any", "of": [{"preset": "github", key: SECRET}]}})
+}
+
+/// Changes that make a new source invalid, each with the field and the advice that its error names.
+fn invalid_changes() -> Vec<(Value, &'static str, &'static str)> {
+    vec![
+        (json!({"name": "Big"}), "name", "lower-case"),
+        (
+            json!({"name": "hooks.system"}),
+            "name",
+            "belong to the relay",
+        ),
+        (json!({"name": "admin"}), "name", "reserved"),
+        (json!({"name": null}), "name", "required"),
+        (json!({"verifier": null}), "verifier", "missing"),
+        (json!({"verifier": "gihub"}), "verifier", "github"),
+        (json!({"retension": "7d"}), "retension", "retention"),
+        (json!({"retention": "7"}), "retention", "duration"),
+        (json!({"paused": SECRET}), "paused", "true or false"),
+        (json!({"ack": {"body": "a\0"}}), "ack.body", "U+0000"),
+        (
+            json!({"ack": {"body": "a".repeat(17_000)}}),
+            "ack",
+            "too long",
+        ),
+        (
+            json!({"secret_file": "/etc/passwd"}),
+            "secret_file",
+            "use hooks.yaml",
+        ),
+        (json!({"secrets": [SECRET]}), "secrets", "use hooks.yaml"),
+        (
+            json!({"recover": {"api_url": "https://a.example"}}),
+            "recover.api_url",
+            "use hooks.yaml",
+        ),
+        (
+            json!({"recover": {"with": "stripe"}}),
+            "recover.key",
+            "missing",
+        ),
+        (
+            json!({"recover": {"with": "stripe", "key": SECRET}}),
+            "recover",
+            "verifier: stripe",
+        ),
+        (nested("secret"), "verifier.of[0].secret", "use hooks.yaml"),
+        (
+            nested("secrets"),
+            "verifier.of[0].secrets",
+            "use hooks.yaml",
+        ),
+        (
+            nested("key_api"),
+            "verifier.of[0].key_api",
+            "use hooks.yaml",
+        ),
+        (
+            nested("key_set_url"),
+            "verifier.of[0].key_set_url",
+            "use hooks.yaml",
+        ),
+        (json!({"secret": ""}), "secret", "empty"),
+        (json!({"secret": format!("{SECRET}\0")}), "secret", "U+0000"),
+        (json!({"secret": SECRET.repeat(400)}), "secret", "8 KiB"),
+        (
+            json!({"verifier": "discord", "secret": SECRET}),
+            "secret",
+            "",
+        ),
+        (
+            json!({"verifier": "publish", "secret": SECRET}),
+            "secret",
+            "no secret",
+        ),
+        (
+            json!({"verifier": "discord", "generate_secret": true}),
+            "generate_secret",
+            "public key",
+        ),
+        (
+            json!({"secret": SECRET, "generate_secret": true}),
+            "generate_secret",
+            "only one",
+        ),
+    ]
+}
+
+#[tokio::test]
+async fn invalid_input_names_the_field_and_stores_nothing() {
+    let admin = Admin::open("").await;
+
+    for (change, field, advice) in invalid_changes() {
+        let mut body = json!({"name": "new", "verifier": "github"});
+        body.as_object_mut()
+            .expect("an object")
+            .extend(change.as_object().expect("an object").clone());
+        admin
+            .assert_invalid("POST", "sources", body, field, advice)
+            .await;
+    }
+    assert_eq!(admin.text("select count(*) from sources").await, "0");
+
+    admin.create("new").await;
+    admin
+        .assert_invalid(
+            "PATCH",
+            "sources/new",
+            json!({"name": "other"}),
+            "name",
+            "cannot be changed",
+        )
+        .await;
+    admin
+        .assert_invalid(
+            "PATCH",
+            "sources/new",
+            json!({"verifier": null}),
+            "verifier",
+            "missing",
+        )
+        .await;
+    admin
+        .assert_invalid(
+            "POST",
+            "sources/new/secret",
+            json!({}),
+            "secret",
+            "required",
+        )
+        .await;
+    let long = json!({"secret": SECRET, "overlap_seconds": 31 * 86_400});
+    admin
+        .assert_invalid(
+            "POST",
+            "sources/new/secret",
+            long,
+            "overlap_seconds",
+            "30 days",
+        )
+        .await;
+
+    for name in ["unknown", "a%00b"] {
+        let response = admin
+            .call("DELETE", &format!("sources/{name}"), Value::Null)
+            .await;
+        assert_eq!(response.status, 404);
+    }
+}
+
+#[tokio::test]
+async fn generated_secret_fits_the_scheme_and_is_shown_once() {
+    let admin = Admin::open("").await;
+
+    for verifier in [
+        "github",
+        "standard_webhooks",
+        "bearer",
+        "generic_basic",
+        "adyen",
+    ] {
+        let new = json!({"name": verifier, "verifier": verifier, "generate_secret": true});
+        let created = admin.ok("POST", "sources", new).await;
+
+        assert_eq!(created["status"], "active");
+        let secret = created["secret"].as_str().expect("a secret");
+        let response = admin
+            .call("GET", &format!("sources/{verifier}"), Value::Null)
+            .await;
+        assert!(!response.text().contains(secret));
+    }
+}

@@ -205,3 +205,53 @@ async fn demotion_stops_a_running_bulk_action() {
         1_000
     );
 }
+
+#[tokio::test]
+async fn tokens_gain_nothing_beyond_the_operators_role() {
+    let team = Team::open(1).await;
+    let app = &team.app;
+    let owner = Some(team.operator.user_id);
+    let new = |scopes: &str| json!({"name": "tool", "scopes": [scopes]});
+
+    for scopes in ["admin", "credentials", "operator,beta"] {
+        assert_eq!(team.post("/api/me/tokens", new(scopes)).await.status, 403);
+    }
+
+    // A former administrator has such tokens.
+    for kind in ["pat", "listener", "publish"] {
+        app.token(
+            kind,
+            &["admin", "account", "credentials", "alpha", "beta"],
+            owner,
+        )
+        .await;
+    }
+    let limited = "token_rights
+        where reads <@ '{alpha}' and publishes = '{}' and not (is_admin or reads_credentials)";
+    assert_eq!(team.count(limited).await, 3);
+
+    for (scopes, count) in [("operator,beta", 0), ("operator,alpha", 1)] {
+        let created = team.post_as_admin("/api/tokens", new(scopes)).await.json();
+        let tool = As::Token(created["plaintext"].as_str().expect("a token"));
+        let named = json!({"ids": [DELIVERY]});
+        let retried = app.call(tool, "POST", "/api/deliveries/retry", named).await;
+        assert_eq!(retried.json()["count"], count);
+    }
+
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let lesser = app.token("pat", &["account"], Some(ada.user_id)).await;
+    let response = app
+        .call(
+            As::Token(&lesser),
+            "POST",
+            "/api/me/tokens",
+            new("operator,alpha"),
+        )
+        .await;
+    assert_eq!(response.status, 403);
+
+    let path = format!("/api/users/{}", ada.user_id);
+    let demotion = json!({"role": "operator"});
+    let response = app.call(As::Browser(&ada), "PATCH", &path, demotion).await;
+    assert_eq!(response.status, 409, "the last one");
+}

@@ -497,3 +497,55 @@ async fn messages_show_code_instead_of_backticks() {
         );
     }
 }
+
+#[tokio::test]
+async fn alerts_are_offered_until_a_url_is_saved_and_tested() {
+    let app = TestApp::open_with(LOOPBACK).await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+    app.store("alpha", "1 minute", &[EVENT]).await;
+
+    assert!(overview(&app, &ada).await.contains("Set up alerts"));
+
+    let blocked = app
+        .form(
+            Some(&ada),
+            "/subscriptions?alerts",
+            &[("url", "http://10.0.0.1/x")],
+        )
+        .await;
+    assert!(
+        (400..500).contains(&blocked.status)
+            && blocked.text().contains("value=\"http://10.0.0.1/x\"")
+    );
+
+    let fields = [("url", "http://127.0.0.1:9/"), ("format", "teams")];
+    assert_eq!(
+        app.form(Some(&member), "/subscriptions?alerts", &fields)
+            .await
+            .status,
+        403
+    );
+    assert!(overview(&app, &ada).await.contains("Set up alerts"));
+    assert!(!overview(&app, &member).await.contains("Set up alerts"));
+
+    let saved = app.form(Some(&ada), "/subscriptions?alerts", &fields).await;
+    let test = app
+        .get(
+            As::Browser(&ada),
+            saved.header("location").expect("the test's page"),
+        )
+        .await
+        .text();
+    assert!(
+        test.contains("Test of alerts") && test.contains("Waiting for a push-worker"),
+        "{test}"
+    );
+
+    let stored = app
+        .db
+        .query_one("select source || ' ' || format from subscriptions", &[])
+        .await;
+    assert_eq!(stored.get::<_, &str>(0), "hooks.system teams");
+    assert!(!overview(&app, &ada).await.contains("Set up alerts"));
+}

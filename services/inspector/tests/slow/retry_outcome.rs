@@ -1,6 +1,6 @@
 //! What the list says after a retry. No worker runs, so the tests write the results.
 
-use crate::support::event_pages::{assert_order, page_text};
+use crate::support::event_pages::{assert_order, page_text, subscribe};
 use crate::support::replay_results::attempt;
 use crate::support::retry_outcome::{FAILURES, Incident, assert_no_success};
 use crate::support::test_app::As;
@@ -147,4 +147,17 @@ async fn outcome_is_shown_only_to_those_who_may_retry_its_deliveries() {
         assert_eq!(text.contains("shop"), source == "alpha", "{text}");
         assert_no_success(&text);
     }
+}
+
+#[tokio::test]
+async fn subscription_without_failures_says_nothing_about_the_others() {
+    let incident = Incident::start(1).await;
+    let id = subscribe(&incident.app, &incident.ada, "ci", "latest").await;
+
+    let text = incident
+        .text(&format!("{FAILURES}&subscription={id}"))
+        .await;
+
+    assert_order(&text, &["ci has no failures"]);
+    assert!(!text.contains("No subscription has failures"), "{text}");
 }

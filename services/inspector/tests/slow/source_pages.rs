@@ -553,3 +553,55 @@ async fn cancelling_after_a_leak_selects_by_the_source_of_the_event() {
     let states: String = app.db.query_one(states, &[]).await.get(0);
     assert_eq!(states, "alpha cancelled, beta pending");
 }
+
+#[tokio::test]
+async fn settings_form_saves_only_what_changed() {
+    let ada = Admin::open("").await;
+    ada.add_stripe(SECRET).await;
+    let unchanged = [
+        ("verifier", "stripe"),
+        ("record_rejected", "true"),
+        ("renew_signatures", "true"),
+    ];
+    let edited = [
+        ("retention", "7d"),
+        ("methods", "POST, PATCH"),
+        ("paused", "true"),
+    ];
+
+    assert_has(
+        &ada.submit("/sources/pay/settings", &[unchanged, edited].concat())
+            .await,
+        &["Saved.", "Paused."],
+    );
+
+    let source = ada.source("pay").await;
+    let settings = json!({
+        "verifier": "stripe",
+        "retention": "7d",
+        "methods": ["POST", "PATCH"],
+        "paused": true,
+    });
+    assert_eq!(source["settings"], settings);
+    assert_eq!(source["status"], "active");
+    assert_has(
+        &ada.page("/sources/pay/settings").await,
+        &[r#"value="7d""#, r#"value="POST, PATCH""#],
+    );
+
+    let invalid = [
+        &unchanged[..],
+        &[("retention", "soon"), ("verify_token", "private-t0ken")],
+    ]
+    .concat();
+    let response = ada.post("/sources/pay/settings", &invalid).await;
+    assert_eq!(response.status, 400);
+    assert_has(&response.text(), &["Retention: ", r#"value="soon""#]);
+    assert!(!response.text().contains("private-t0ken"));
+
+    ada.submit("/sources/pay/settings", &unchanged).await;
+    assert_eq!(
+        ada.source("pay").await["settings"]["retention"],
+        Value::Null
+    );
+}

@@ -2,6 +2,7 @@
 
 use crate::support::test_app::{As, TestApp};
 use hooks_core::ExposeSecret as _;
+use serde_json::json;
 
 /// The reasons of rejected tokens in the audit log, oldest first.
 async fn rejected(app: &TestApp) -> Vec<String> {
@@ -127,4 +128,51 @@ async fn unknown_tokens_from_many_addresses_do_not_fill_the_audit_log() {
 
     let audited = rejected(&app).await.len();
     assert!((30..40).contains(&audited), "{audited}");
+}
+
+#[tokio::test]
+async fn token_can_revoke_itself_and_only_tokens_of_its_owner() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+    let pat = app.token("pat", &["account"], Some(member.user_id)).await;
+    let of_ada = app
+        .call(
+            As::Browser(&ada),
+            "POST",
+            "/api/me/tokens",
+            json!({"name": "a", "scopes": ["account"]}),
+        )
+        .await
+        .json();
+    let foreign = format!(
+        "/api/me/tokens/{}/revoke",
+        of_ada["id"].as_str().expect("an id")
+    );
+
+    let response = app
+        .call(As::Token(&pat), "POST", &foreign, json!(null))
+        .await;
+    assert_eq!(response.status, 404);
+
+    let response = app
+        .call(
+            As::Browser(&member),
+            "POST",
+            "/api/me/tokens/self/revoke",
+            json!(null),
+        )
+        .await;
+    assert_eq!(response.status, 400);
+
+    let response = app
+        .call(
+            As::Token(&pat),
+            "POST",
+            "/api/me/tokens/self/revoke",
+            json!(null),
+        )
+        .await;
+    assert_eq!(response.status, 204);
+    assert_eq!(app.get(As::Token(&pat), "/api/me").await.status, 401);
 }

@@ -422,3 +422,33 @@ async fn a_row_has_all_that_the_cursor_of_its_page_needs() {
     let older = app.get(As::Browser(&ada), &path).await.text();
     assert_eq!(listed(&older), ["alpha/1", "alpha/2"]);
 }
+
+#[tokio::test]
+async fn search_or_type_never_widens_a_bulk_action() {
+    let Mixed { app, ada, .. } = mixed().await;
+    let before = states(&app).await;
+
+    for action in ["/deliveries/retry", "/deliveries/cancel"] {
+        for (name, value) in [("type", "a"), ("q", "ch_18")] {
+            let plan = format!("{action}?state=failures&{name}={value}");
+            assert_eq!(app.get(As::Browser(&ada), &plan).await.status, 400);
+
+            let fields = [("all", "1"), ("state", "failures"), (name, value)];
+            assert_eq!(app.form(Some(&ada), action, &fields).await.status, 400);
+        }
+    }
+    assert_eq!(states(&app).await, before);
+
+    for (tab, offers_export) in [
+        ("failures", false),
+        ("waiting", false),
+        ("undelivered", true),
+    ] {
+        let html = app
+            .get(As::Browser(&ada), &format!("/events?state={tab}"))
+            .await
+            .text();
+        assert_eq!(html.contains("/events/export"), offers_export, "{tab}");
+        assert_eq!(html.contains("/events/replay?"), offers_export, "{tab}");
+    }
+}

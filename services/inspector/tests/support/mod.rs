@@ -1,10 +1,12 @@
 //! What the quick and the slow tests share.
 
 pub mod access;
+pub mod audit;
 pub mod credentials;
 pub mod debounce_setting;
 pub mod delivery_pages;
 pub mod destination_form;
+pub mod edit_forms;
 pub mod error_groups;
 pub mod event_pages;
 pub mod events;
@@ -12,6 +14,7 @@ pub mod findings;
 pub mod first_visit;
 pub mod forward_results;
 pub mod help;
+pub mod irreversible;
 pub mod jump;
 pub mod live;
 pub mod managed_sources;

@@ -1,62 +1,11 @@
 //! Conformance: late attempts and the owner of a claim (services/push-worker/README.md,
 //! "Conformance").
 
-use crate::support::again;
-use crate::support::rig::{
-    Delivery, Rig, blocked, claim_one, final_failure, record, record_all, retryable, success,
-    tester,
-};
+use crate::support::fencing::{contest, reclaimed, replay};
+use crate::support::rig::{Rig, final_failure, record, record_all, retryable, success, tester};
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_inspector_domain::push::deliveries;
-use hooks_postgres::Connection;
-use hooks_push_api::{DueReason, RetrySchedule};
-use hooks_push_worker::store::{self, AttemptRecord, ClaimedDelivery};
-use hooks_push_worker::work::verdict::Verdict;
-use std::time::Duration;
+use hooks_push_worker::store::{self, ClaimedDelivery};
 use uuid::Uuid;
-
-/// A delivery that worker A claimed, and then worker B after the lease of A had ended.
-struct Contest {
-    rig: Rig,
-    connection: Connection,
-    /// The claim of worker A, whose lease has ended.
-    late: ClaimedDelivery,
-    /// The claim of worker B, which owns the delivery.
-    owner: ClaimedDelivery,
-}
-
-async fn contest() -> Contest {
-    let rig = Rig::new().await;
-    let connection = rig.connection().await;
-    let late = rig.one_claimed(&connection).await;
-    let owner = reclaimed(&rig, &connection).await;
-    Contest {
-        rig,
-        connection,
-        late,
-        owner,
-    }
-}
-
-async fn reclaimed(rig: &Rig, connection: &Connection) -> ClaimedDelivery {
-    rig.advance(61.0).await;
-    claim_one(connection).await
-}
-
-impl Contest {
-    async fn row(&self) -> Delivery {
-        self.rig.delivery(&self.late.id).await
-    }
-
-    /// Records a result and returns whether its claim owned the delivery.
-    async fn owns(&self, row: AttemptRecord) -> bool {
-        record(&self.connection, row).await.owner
-    }
-
-    async fn numbers(&self) -> Vec<i32> {
-        self.rig.numbers(&self.late.id).await
-    }
-}
 
 #[tokio::test]
 async fn late_success_does_not_override_the_owners_failure() {
@@ -134,29 +83,6 @@ async fn attempts_are_numbered_in_the_order_of_recording() {
 }
 
 #[tokio::test]
-async fn concurrent_results_get_two_numbers_and_one_owner() {
-    for _ in 0..5 {
-        let contest = contest().await;
-        let other = contest.rig.connection().await;
-        let barrier = tokio::sync::Barrier::new(2);
-        let at_once = async |connection: &Connection, row: AttemptRecord| {
-            barrier.wait().await;
-            record(connection, row).await
-        };
-
-        let (a, b) = tokio::join!(
-            at_once(&contest.connection, success(&contest.late)),
-            at_once(&other, success(&contest.owner))
-        );
-
-        assert!(!a.owner);
-        assert!(b.owner);
-        assert_eq!(contest.numbers().await, vec![1, 2]);
-        assert_eq!(contest.row().await.counts(), ("delivered", 2, 1));
-    }
-}
-
-#[tokio::test]
 async fn results_in_one_batch_get_two_numbers_and_one_owner() {
     let contest = contest().await;
 
@@ -204,21 +130,6 @@ async fn owner_can_record_after_its_lease_if_nobody_took_over() {
 }
 
 #[tokio::test]
-async fn late_result_after_delivery_only_adds_an_attempt() {
-    for late in [success, retryable, final_failure] {
-        let contest = contest().await;
-        assert!(contest.owns(success(&contest.owner)).await);
-
-        let before = contest.row().await;
-        assert!(!contest.owns(late(&contest.late)).await);
-
-        let after = contest.row().await;
-        assert_eq!(after.counts(), ("delivered", 2, 1));
-        assert_eq!(after.completed_at, before.completed_at);
-    }
-}
-
-#[tokio::test]
 async fn late_success_after_a_replay_only_adds_an_attempt() {
     let contest = contest().await;
     assert!(contest.owns(final_failure(&contest.owner)).await);
@@ -230,11 +141,6 @@ async fn late_success_after_a_replay_only_adds_an_attempt() {
     let after = contest.row().await;
     assert_eq!(after.counts(), ("pending", 2, 0));
     assert_eq!(after.due_at, before.due_at);
-}
-
-async fn replay(rig: &Rig, id: &str) {
-    let connection = rig.operator().await;
-    again::retry(&connection, &id.into()).await;
 }
 
 #[tokio::test]
@@ -257,40 +163,6 @@ async fn worker_can_supersede_itself() {
 
     assert!(!contest.owns(success(&contest.late)).await);
     assert!(contest.owns(success(&contest.owner)).await);
-}
-
-#[tokio::test]
-async fn nine_concurrent_results_are_numbered_without_gaps() {
-    let rig = Rig::new().await;
-    let connection = rig.connection().await;
-    let mut claims = vec![rig.one_claimed(&connection).await];
-    for _ in 0..8 {
-        claims.push(reclaimed(&rig, &connection).await);
-    }
-    let mut sessions = Vec::new();
-    for _ in &claims {
-        sessions.push(rig.connection().await);
-    }
-
-    let barrier = tokio::sync::Barrier::new(claims.len());
-    let all = claims
-        .iter()
-        .zip(&sessions)
-        .map(async |(claim, connection)| {
-            barrier.wait().await;
-            record(connection, retryable(claim)).await
-        });
-    let recorded = futures_util::future::join_all(all).await;
-
-    assert_eq!(recorded.iter().filter(|result| result.owner).count(), 1);
-    assert_eq!(
-        rig.numbers(&claims[0].id).await,
-        (1..=9).collect::<Vec<_>>()
-    );
-    assert_eq!(
-        rig.delivery(&claims[0].id).await.counts(),
-        ("pending", 9, 1)
-    );
 }
 
 #[tokio::test]
@@ -341,75 +213,6 @@ async fn wrong_token_never_changes_the_state() {
         assert_eq!(after.completed_at, before.completed_at);
         assert_eq!(after.failure, before.failure);
     }
-}
-
-#[tokio::test]
-async fn blocked_destination_uses_up_the_schedule_but_is_not_an_attempt() {
-    let rig = Rig::new().await;
-    let connection = rig.connection().await;
-    let first = rig.one_claimed(&connection).await;
-
-    let wait = Verdict::Retry(Duration::from_secs(5), DueReason::Schedule);
-    record(&connection, blocked(&first, wait.clone())).await;
-    let row = rig.delivery(&first.id).await;
-    assert_eq!(row.counts(), ("pending", 0, 0));
-    assert_eq!(row.unsent, 1);
-
-    let shown = async || {
-        deliveries::show(
-            &rig.operator().await,
-            &first.id.as_str().into(),
-            &RetrySchedule::default(),
-            &Default::default(),
-        )
-        .await
-        .expect("there")
-    };
-    assert!(
-        shown()
-            .await
-            .queue
-            .unsent_reason
-            .is_some_and(|reason| reason.contains("10.0.0.1"))
-    );
-
-    rig.advance(61.0).await;
-    let second = claim_one(&connection).await;
-    assert_eq!(second.attempts, 0);
-    assert_eq!(second.retry_budget_used, 1);
-
-    record(&connection, retryable(&second)).await;
-    assert!(
-        !record(&connection, blocked(&first, wait)).await.owner,
-        "its claim was superseded"
-    );
-
-    let row = rig.delivery(&first.id).await;
-    assert_eq!(row.counts(), ("pending", 1, 1));
-    assert_eq!(row.unsent, 1);
-    assert_eq!(rig.numbers(&first.id).await, vec![1]);
-    assert_eq!(
-        shown().await.queue.unsent_reason,
-        None,
-        "a request has been sent since"
-    );
-
-    rig.advance(61.0).await;
-    let third = claim_one(&connection).await;
-    assert_eq!(third.retry_budget_used, 2);
-
-    record(
-        &connection,
-        blocked(
-            &third,
-            Verdict::Failed(hooks_core::event::delivery::FailureReason::Exhausted),
-        ),
-    )
-    .await;
-    replay(&rig, &first.id).await;
-    let row = rig.delivery(&first.id).await;
-    assert_eq!(row.counts(), ("pending", 1, 0), "a whole schedule again");
-    assert_eq!(row.unsent, 0, "a whole schedule again");
 }
 
 #[tokio::test]

@@ -1,11 +1,9 @@
 //! Filters of subscriptions: which events get a delivery, and which filter decides while it
 //! changes.
 
-use crate::support::again;
 use crate::support::filters::{delivered, set_filter, settle, subscribe};
-use crate::support::rig::{Rig, SOURCE, settings_context, tester};
+use crate::support::rig::{Rig, tester};
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::push::subscriptions;
 use hooks_push_worker::store::{self, CursorMove};
 use hooks_testkit::http::get;
@@ -49,59 +47,6 @@ async fn only_matching_events_get_a_delivery() {
         );
     }
     worker.stop().await;
-}
-
-#[tokio::test]
-async fn unreadable_events_are_recorded_only_as_far_as_the_cursor_moves() {
-    let rig = Rig::new().await;
-    let connection = rig.connection().await;
-    let id = subscribe(&rig, "one", "http://127.0.0.1:9/", json!("n=1")).await;
-    rig.events(1_004).await;
-    let erased = "insert into erased_events (source, sequence, day) values ($1, 2, current_date)";
-    rig.db.execute(erased, &[&SOURCE]).await;
-    let waiting = store::list_filtered_subscriptions(&connection, PROTOCOL_VERSION, &[], &[])
-        .await
-        .expect("subscriptions");
-
-    // The subscription has room for all matches but the last.
-    let received_at = time::OffsetDateTime::now_utc();
-    let matching = Vec::from_iter((3..=1_003).map(|sequence| store::MatchingEvent {
-        sequence,
-        received_at,
-        key_hash: None,
-    }));
-    let unreadable = [1, 2, 1_004].map(|sequence| store::UnreadableEvent {
-        sequence,
-        received_at,
-    });
-    let recorded_from = async |old_cursor| {
-        let moves = [CursorMove {
-            subscription: &id,
-            filter_id: waiting[0].filter_id,
-            old_cursor,
-            new_cursor: 1_004,
-            is_caught_up: true,
-            matching: &matching,
-            unreadable: &unreadable,
-        }];
-        store::store_matches(
-            &connection,
-            PROTOCOL_VERSION,
-            waiting[0].log_version,
-            &moves,
-        )
-        .await
-        .expect("a response");
-
-        let recorded = "select array(select sequence from unreadable_events)";
-        rig.db.query_one(recorded, &[]).await.get::<_, Vec<i64>>(0)
-    };
-
-    assert!(
-        recorded_from(7).await.is_empty(),
-        "the cursor was elsewhere"
-    );
-    assert_eq!(recorded_from(0).await, [1]);
 }
 
 #[tokio::test]
@@ -192,111 +137,4 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
         "another worker was faster"
     );
     assert_eq!(delivered(&rig, &id).await, BTreeSet::from([1]));
-}
-
-#[tokio::test]
-async fn replay_respects_the_filter_even_if_it_is_unreadable() {
-    let rig = Rig::new().await;
-    let operator = rig.operator().await;
-    let url = "http://127.0.0.1:9/";
-    let matching = subscribe(&rig, "matching", url, json!({"body": {"n": 0}})).await;
-    let other = subscribe(&rig, "other", url, json!({"body": {"n": 1}})).await;
-    rig.events(1).await;
-    rig.db
-        .execute("update subscription_cursors set cursor = 1", &[])
-        .await;
-    let replay = async |push| {
-        again::replay(&operator, SOURCE, 1, push)
-            .await
-            .expect("replayed")
-    };
-
-    let replayed = replay(ReplayTargets::All).await;
-    let left_out = replayed.iter().filter(|result| result.filtered_out == [1]);
-    assert_eq!(Vec::from_iter(left_out.map(|result| &result.id)), [&other]);
-    assert_eq!(delivered(&rig, &matching).await, BTreeSet::from([1]));
-
-    // A provider that requests a redelivery means everybody who had the event.
-    rig.db.age_events(SOURCE, "1 day").await;
-    let redelivered = rig
-        .db
-        .query_one("select record_duplicate($1, 1, 'github')", &[&SOURCE])
-        .await;
-    assert!(redelivered.get::<_, bool>(0));
-    assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
-
-    let replayed = replay(ReplayTargets::Only(vec![other.clone()])).await;
-    assert_eq!(replayed[0].deliveries.len(), 0);
-    assert_eq!(replayed[0].filtered_out, [1]);
-
-    rig.db
-        .execute(
-            r#"update subscriptions set filter = '{"$unknown": 1}'"#,
-            &[],
-        )
-        .await;
-    for result in replay(ReplayTargets::All).await {
-        assert_eq!(result.filtered_out, [1]);
-    }
-    assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
-}
-
-#[tokio::test]
-async fn at_most_a_thousand_deliveries_wait_for_their_first_attempt() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    let id = subscribe(
-        &rig,
-        "one",
-        &receiver.url("/"),
-        json!({"body": {"n": {"$gt": 100}}}),
-    )
-    .await;
-    subscriptions::update(
-        &rig.operator().await,
-        &settings_context(),
-        &id,
-        &serde_json::from_value(json!({"max_in_flight": 100})).expect("settings"),
-    )
-    .await
-    .expect("changed");
-    let events = hooks_testkit::small_or_full(1_900, 2_500);
-    rig.many_events(events).await;
-    rig.db
-        .client()
-        .await
-        .batch_execute(
-            "create table open_deliveries (most bigint);
-             create function note_open() returns trigger language plpgsql security definer
-             set search_path from current as
-                 $$begin
-                     insert into open_deliveries select count(*) from deliveries
-                         where state = 'pending';
-                     return null;
-                 end$$;
-             create trigger note_open after insert on deliveries execute function note_open()",
-        )
-        .await
-        .expect("a trigger");
-
-    let worker = rig.worker("").await;
-    settle(&rig).await;
-
-    assert_eq!(
-        delivered(&rig, &id).await,
-        (101..=i64::from(events)).collect()
-    );
-    assert_eq!(
-        receiver.requests().len(),
-        events as usize - 100,
-        "each once"
-    );
-
-    let limit: i64 = rig
-        .db
-        .query_one("select max(most) from open_deliveries", &[])
-        .await
-        .get(0);
-    assert!(limit <= 1_000, "{limit}");
-    worker.stop().await;
 }

@@ -1,11 +1,8 @@
 //! Tests what maintenance does with backlogs, deliveries and attempts.
 
-use crate::support::again;
 use crate::support::maintenance::{count, open, run, store};
 use crate::support::rig::{Rig, claim_up_to, record, success, tester};
-use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::push::subscriptions;
-use hooks_push_api::settings::NewSubscription;
 
 #[tokio::test]
 async fn backlog_of_a_paused_subscription_expires_after_the_limit_and_is_reported() {
@@ -59,36 +56,6 @@ async fn backlog_of_a_paused_subscription_expires_after_the_limit_and_is_reporte
         3,
         "open deliveries keep their events"
     );
-}
-
-#[tokio::test]
-async fn event_stays_until_its_replay_to_another_source_has_ended() {
-    let rig = Rig::new().await;
-    store(&rig.db, "render", "9 days", 2).await;
-    let id = rig
-        .subscribe_with(NewSubscription::new(
-            "one",
-            "hooks.system",
-            "http://127.0.0.1:9/",
-        ))
-        .await;
-    again::replay(
-        &rig.operator().await,
-        "render",
-        1,
-        ReplayTargets::Only(vec![id]),
-    )
-    .await
-    .expect("replayed");
-
-    run(&open(&rig.db).await).await;
-    assert_eq!(count(&rig.db, "render").await, 1);
-
-    let connection = rig.connection().await;
-    record(&connection, success(&claim_up_to(&connection, 1).await[0])).await;
-    let report = run(&open(&rig.db).await).await;
-    assert_eq!(count(&rig.db, "render").await, 0);
-    assert_eq!(report.deliveries, 1);
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use crate::support::rig::{Rig, SOURCE};
 use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::gate::Gate;
-use hooks_testkit::process::{Launch, Signal};
+use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
 use std::collections::BTreeSet;
@@ -131,23 +131,6 @@ async fn sigterm_finishes_open_requests_and_returns_unsent_claims() {
 }
 
 #[tokio::test]
-async fn hanging_request_is_cut_off_at_the_drain_deadline_and_recorded() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    receiver.respond("/", Script::hang());
-    let subscription = rig.subscribe("one", &receiver.url("/")).await;
-    rig.events(1).await;
-
-    let worker = rig.worker("drain: 1s").await;
-    receiver.wait_for(1, TIMEOUT).await;
-    worker.stop().await;
-
-    let (id, row) = rig.settled(&subscription, "pending", 1).await;
-    assert_eq!(row.counts(), ("pending", 1, 1));
-    assert_eq!(rig.history(&id).await.len(), 1);
-}
-
-#[tokio::test]
 async fn ordered_subscription_receives_events_in_order_from_four_workers() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
@@ -202,37 +185,5 @@ async fn ordered_subscription_receives_events_in_order_from_four_workers() {
         sequences.iter().filter(|s| **s == 20).count(),
         3,
         "all attempts before the next event"
-    );
-}
-
-#[tokio::test]
-async fn worker_does_not_start_with_invalid_settings() {
-    let rig = Rig::new().await;
-    let cases = [
-        ("lease: 40s", "push.attempt_timeout"),
-        ("drain: 61s", "push.lease"),
-        ("concurrency: 0", "push.concurrency"),
-        (
-            "subscriptions: {x: {source: render, url: 'https://example.com', signing: morse}}",
-            "morse",
-        ),
-    ];
-
-    for (push, named) in cases {
-        let file = ConfigFile::write(&rig.yaml(push));
-        let worker = real_worker(&file).start();
-        assert!(!worker.wait_exit(TIMEOUT).await.success());
-        assert!(worker.logs().contains(named), "{push}: {}", worker.logs());
-    }
-
-    let file = ConfigFile::write(&rig.yaml(""));
-    let worker = Launch::service("hooks-push-worker")
-        .config(file.path())
-        .start();
-    assert!(!worker.wait_exit(TIMEOUT).await.success());
-    let logs = worker.logs();
-    assert!(
-        logs.contains("HOOKS_SECRET_KEYS") && logs.contains("HOOKS_SECRET_KEYS_FILE"),
-        "{logs}"
     );
 }

@@ -186,21 +186,3 @@ async fn superseded_worker_cannot_cancel() {
         assert_eq!(rig.delivery(&claim.id).await.state.as_str(), state);
     }
 }
-
-/// The claim leaves a large body in the database, and the attempt fetches it.
-#[tokio::test]
-async fn script_gets_a_large_body() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    let count = "webhook.payload = {length: webhook.payload.text.length};";
-    rig.subscribe_with(with_script(&receiver, "count", count))
-        .await;
-
-    let body = json!({"text": "x".repeat(300_000)}).to_string();
-    rig.event(body.as_bytes(), &[("Content-Type", "application/json")])
-        .await;
-    let _worker = start(&rig, "").await;
-
-    let requests = receiver.wait_for(1, TIMEOUT).await;
-    assert_eq!(requests[0].body, br#"{"length":300000}"#);
-}

@@ -1,52 +1,11 @@
 //! The window and events that a receiver cannot process, with real workers and default settings.
 
-use crate::support::rig::{Rig, SOURCE, claim_up_to, settings_context};
-use crate::support::window::{wait_for, waiting};
-use hooks_inspector_domain::push::subscriptions;
+use crate::support::rig::{Rig, SOURCE, claim_up_to};
+use crate::support::window::waiting;
 use hooks_push_api::settings::NewSubscription;
-use hooks_testkit::receiver::{Receiver, Script};
-use hooks_testkit::{TIMEOUT, until};
+use hooks_testkit::TIMEOUT;
+use hooks_testkit::receiver::Receiver;
 use serde_json::json;
-
-#[tokio::test]
-async fn retry_after_pauses_the_subscription_until_its_url_changes() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    receiver.respond("/", Script::status(429).header("Retry-After", "200"));
-    let id = rig.subscribe("one", &receiver.url("/")).await;
-    rig.many_events(100).await;
-
-    let worker = rig.worker("").await;
-    wait_for(
-        &rig,
-        "backoff_until > now() + interval '100 seconds' and window_reason = 'rate_limited'",
-    )
-    .await;
-
-    assert_eq!(claim_up_to(&rig.connection().await, 100).await, []);
-    assert!(
-        receiver.requests().len() <= 20,
-        "{}",
-        receiver.requests().len()
-    );
-
-    let moved = json!({"url": receiver.url("/moved")})
-        .as_object()
-        .cloned()
-        .expect("an object");
-    until(TIMEOUT, "all results", async || {
-        rig.count("processing").await == 0
-    })
-    .await;
-    subscriptions::update(&rig.operator().await, &settings_context(), &id, &moved)
-        .await
-        .expect("changed");
-    until(TIMEOUT, "all events", async || {
-        rig.count("delivered").await == 100
-    })
-    .await;
-    worker.stop().await;
-}
 
 #[tokio::test]
 async fn waiting_retries_block_no_new_events_with_or_without_a_filter() {

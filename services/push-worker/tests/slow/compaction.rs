@@ -108,3 +108,46 @@ async fn day_that_takes_too_long_is_reported_until_an_operator_has_compacted_it(
     let report = day.maintain().await;
     assert!(report.is_empty(), "{report:?}");
 }
+
+#[tokio::test]
+async fn day_with_one_given_up_event_shrinks_even_on_a_full_disk() {
+    let day = MixedDay::new("10 days").await;
+    let client = day.db.client().await;
+    let backlog = "delete from events where source = 'kept';
+        insert into subscriptions (id, name, source, url, secret, created_by)
+        values ('sub_1', 'one', 'brief', 'http://127.0.0.1:9', '', 'test');
+        insert into subscription_cursors (subscription_id, source, cursor, state)
+        values ('sub_1', 'brief', 0, 'paused')";
+    client.batch_execute(backlog).await.expect("a backlog");
+    assert_eq!(day.maintain().await.kept.events, 512);
+
+    // Compaction builds this index again, which fails while the spare space is taken.
+    let full_disk = format!(
+        "create function needs_room(n bigint) returns bigint immutable language plpgsql as $$
+         begin
+             if current_setting('application_name') = 'hooks-maintenance'
+                 and pg_relation_size('hooks_relay.spare_space') > 0 then
+                 raise disk_full;
+             end if;
+             return n;
+         end $$;
+         create index on {} (needs_room(sequence));
+         update subscription_cursors set cursor = 512;
+         insert into deliveries
+             (id, subscription_id, source, sequence, received_at, state, failure, completed_at)
+         select 'dlv_1', 'sub_1', source, sequence, received_at, 'failed', 'gone', now()
+         from events where sequence = 512",
+        day.partition
+    );
+    client.batch_execute(&full_disk).await.expect("a full disk");
+    let spare = "select pg_relation_size('spare_space')";
+    assert_eq!(
+        day.db.query_one(spare, &[]).await.get::<_, i64>(0),
+        16 * MIB
+    );
+
+    let report = day.maintain().await;
+
+    assert!(day.bytes().await < MIB / 8, "{report:?}");
+    assert_eq!(count(&day.db, "brief").await, 1);
+}

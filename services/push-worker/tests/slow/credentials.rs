@@ -4,12 +4,14 @@ use crate::support::credentials::{
     authorization, delivered, issue_tokens, oauth2, recorded_response, subscribe, test_request,
     unsent_reason,
 };
-use crate::support::rig::{LONG_WAIT, Rig};
+use crate::support::rig::{LONG_WAIT, Rig, settings_context};
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::ErrorKind;
-use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
+use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use hooks_testkit::relay::Program;
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -321,4 +323,108 @@ async fn missing_client_certificate_is_reported_as_such() {
         Some("TLS failed: the server requires a client certificate")
     );
     assert_eq!(test.error_kind, Some(ErrorKind::Tls));
+}
+
+#[tokio::test]
+async fn nothing_is_sent_if_the_settings_cannot_be_decrypted() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let subscription = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"headers": {"X-Key": "k"}}),
+    )
+    .await;
+    rig.db
+        .execute("update subscriptions set encrypted_settings = secret", &[])
+        .await;
+    rig.events(1).await;
+
+    let _worker = rig.worker("").await;
+
+    assert!(
+        unsent_reason(&rig, &subscription)
+            .await
+            .starts_with("cannot decrypt the settings")
+    );
+    assert!(receiver.requests().is_empty());
+}
+
+#[tokio::test]
+async fn concurrent_attempts_share_one_token_until_an_edit() {
+    let rig = Rig::new().await;
+    let server = Receiver::start().await;
+    let receiver = Receiver::start().await;
+    let gate = Gate::closed();
+    let token = Script::status(200).body(r#"{"access_token":"first-token","expires_in":"3600"}"#);
+    server.respond("/token", token.after(gate.clone()));
+    receiver.respond_with("/", |request| {
+        Script::status(200).body(authorization(request))
+    });
+
+    let mut settings = oauth2(&server.url("/token"));
+    settings["scopes"] = json!(["a", "b"]);
+    settings["params"] = json!({"audience": "https://x"});
+    let id = subscribe(
+        &rig,
+        "one",
+        &receiver.url("/"),
+        json!({"oauth2": settings, "recorded_response_bytes": 99}),
+    )
+    .await;
+    rig.many_events(50).await;
+
+    let _worker = rig.worker("").await;
+    until(TIMEOUT, "several attempts to wait", async || {
+        gate.waiting() > 0 && rig.count("processing").await > 1
+    })
+    .await;
+    gate.open();
+    delivered(&rig, 50).await;
+
+    let [request] = &server.requests()[..] else {
+        panic!("{:?}", server.requests())
+    };
+
+    // `my+id:a%2Bb%25c%3Ad`
+    assert_eq!(authorization(request), "Basic bXkraWQ6YSUyQmIlMjVjJTNBZA==");
+    assert_eq!(
+        request.body,
+        b"grant_type=client_credentials&scope=a+b&audience=https%3A%2F%2Fx"
+    );
+    assert!(
+        receiver
+            .requests()
+            .iter()
+            .all(|request| authorization(request) == "Bearer first-token")
+    );
+
+    let recorded: Vec<u8> = rig
+        .db
+        .query_one("select distinct response from attempts", &[])
+        .await
+        .get(0);
+    assert_eq!(recorded, b"Bearer ***");
+
+    issue_tokens(&server, Value::Null);
+    let mut settings = oauth2(&server.url("/token"));
+    settings["client_auth"] = json!("body");
+    let change = json!({"oauth2": settings});
+    let operator = rig.operator().await;
+    let change = change.as_object().expect("an object");
+    subscriptions::update(&operator, &settings_context(), &id, change)
+        .await
+        .expect("updated");
+    rig.events(1).await;
+    assert_eq!(
+        authorization(&receiver.wait_for(51, TIMEOUT).await[50]),
+        "Bearer token-1"
+    );
+    let request = &server.requests()[1];
+    assert_eq!(
+        request.body,
+        b"grant_type=client_credentials&client_id=my+id&client_secret=a%2Bb%25c%3Ad"
+    );
+    assert_eq!(request.header("authorization"), None);
 }

@@ -359,3 +359,41 @@ async fn burst_reads_few_index_entries_under_an_old_snapshot() {
     assert!((1..5 * EVENTS).contains(&entries));
     assert_eq!(keyed.rig.count("pending").await, 1);
 }
+
+#[tokio::test]
+async fn event_waits_for_an_open_request_and_for_its_own_period() {
+    let keyed = debounce(4, "7").await;
+    let first = claim_first(&keyed).await;
+
+    // The request ends before the period.
+    keyed.create(2).await;
+    keyed.claims([]).await;
+    record(&keyed.worker, success(&first)).await;
+    let third = claim_after(&keyed, PERIOD, 3).await;
+
+    // The period ends before the request. `advance` would also end the lease.
+    keyed.create(1).await;
+    keyed
+        .run("update deliveries set period_ends_at = now() where sequence = 4")
+        .await;
+    keyed.claims([]).await;
+    record(&keyed.worker, success(&third)).await;
+    keyed.claims([4]).await;
+
+    assert_eq!(replacements(&keyed).await, [(2, 3)]);
+}
+
+#[tokio::test]
+async fn waiting_event_replaces_a_request_that_fails() {
+    for retry in [EARLY_RETRY, LATE_RETRY] {
+        let keyed = debounce(2, "7").await;
+        let first = claim_first(&keyed).await;
+        keyed.create(1).await;
+        keyed.claims([]).await;
+
+        fail(&keyed, &first, retry).await;
+
+        claim_after(&keyed, retry.min(PERIOD), 2).await;
+        assert_eq!(replacements(&keyed).await, [(1, 2)]);
+    }
+}

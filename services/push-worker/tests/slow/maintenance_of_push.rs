@@ -5,6 +5,7 @@ use crate::support::maintenance::{count, open, run, store, target};
 use crate::support::rig::{ALERT_TEXTS, Rig, claim_one, claim_up_to, record, retryable, success};
 use hooks_inspector_api::events::ReplayTargets;
 use hooks_postgres::{Connection, ConnectionOptions, connect};
+use hooks_push_api::settings::NewSubscription;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::{TIMEOUT, until};
@@ -276,4 +277,34 @@ async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
         .await
         .expect("locked");
     assert_eq!(run(&held).await.blocked, 0);
+}
+
+#[tokio::test]
+async fn event_stays_until_its_replay_to_another_source_has_ended() {
+    let rig = Rig::new().await;
+    store(&rig.db, "render", "9 days", 2).await;
+    let id = rig
+        .subscribe_with(NewSubscription::new(
+            "one",
+            "hooks.system",
+            "http://127.0.0.1:9/",
+        ))
+        .await;
+    again::replay(
+        &rig.operator().await,
+        "render",
+        1,
+        ReplayTargets::Only(vec![id]),
+    )
+    .await
+    .expect("replayed");
+
+    run(&open(&rig.db).await).await;
+    assert_eq!(count(&rig.db, "render").await, 1);
+
+    let connection = rig.connection().await;
+    record(&connection, success(&claim_up_to(&connection, 1).await[0])).await;
+    let report = run(&open(&rig.db).await).await;
+    assert_eq!(count(&rig.db, "render").await, 0);
+    assert_eq!(report.deliveries, 1);
 }

@@ -12,7 +12,7 @@ use hooks_inspector_api::events::ReplayTargets;
 use hooks_inspector_domain::push::bulk_retry::BulkFilter;
 use hooks_inspector_domain::push::error::OperatorError;
 use hooks_inspector_domain::push::{deliveries, subscriptions};
-use hooks_postgres::{ConnectionOptions, DatabaseTarget, connect};
+use hooks_postgres::{ConnectionOptions, DatabaseTarget, Transaction, connect};
 use hooks_push_api::LagCause;
 use hooks_push_worker::claim::batch::{self, ClaimRequest};
 use hooks_push_worker::claim::plan::Revisit;
@@ -413,4 +413,63 @@ async fn bulk_retry_leaves_the_hold_of_another_action_which_then_expires() {
         .run("update subscription_cursors set held_until = now()")
         .await;
     keyed.claims([1]).await;
+}
+
+#[tokio::test]
+async fn next_delivery_starts_whenever_the_result_commits() {
+    let keyed = KeyedSubscription::new(5, "7").await;
+    let recorder = keyed.rig.connection().await;
+    keyed.create(1).await;
+    let [before] = keyed.claims([1]).await;
+    record(&recorder, success(&before)).await;
+    keyed.create(1).await;
+
+    let [during] = keyed.claims([2]).await;
+    let creation = Transaction::begin(&keyed.worker).await.expect("begun");
+    keyed.create(1).await;
+    record(&recorder, success(&during)).await;
+    assert_eq!(claim_up_to(&recorder, 10).await, []);
+
+    creation.commit().await.expect("committed");
+
+    let [around] = keyed.claims([3]).await;
+    let result = Transaction::begin(&recorder).await.expect("begun");
+    record(&recorder, success(&around)).await;
+    keyed.create(1).await;
+    keyed.claims([]).await;
+    result.commit().await.expect("committed");
+
+    let [after] = keyed.claims([4]).await;
+    keyed.create(1).await;
+    keyed.claims([]).await;
+    record(&recorder, success(&after)).await;
+    keyed.claims([5]).await;
+}
+
+#[tokio::test]
+async fn retried_earlier_event_goes_next() {
+    let keyed = KeyedSubscription::new(3, "7").await;
+    keyed.create(3).await;
+
+    for is_being_sent in [true, false] {
+        let [first] = keyed.claims([1]).await;
+        record(&keyed.worker, final_failure(&first)).await;
+        let [second] = keyed.claims([2]).await;
+        let retry = async || again::retry(&keyed.operator, &first.id).await;
+        if is_being_sent {
+            retry().await;
+            keyed.claims([]).await;
+            record(&keyed.worker, retryable(&second)).await;
+        } else {
+            record(&keyed.worker, retryable(&second)).await;
+            keyed.rig.advance(-3600.0).await;
+            keyed.claims([]).await;
+            retry().await;
+        }
+    }
+
+    for sequence in 1..=3 {
+        let [next] = keyed.claims([sequence]).await;
+        record(&keyed.worker, success(&next)).await;
+    }
 }

@@ -1,5 +1,6 @@
 //! What a worker does at the same time: a claim beside a commit, and two claims side by side.
 
+use crate::support::credentials::subscribe;
 use crate::support::overlap::{proxy_for, start_behind};
 use crate::support::rig::{Rig, SOURCE, settings_context};
 use hooks_inspector_domain::push::subscriptions;
@@ -8,6 +9,7 @@ use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Cut};
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::{TIMEOUT, until};
+use serde_json::json;
 use std::collections::BTreeSet;
 
 /// More than two claims take.
@@ -115,4 +117,35 @@ async fn new_worker_delivers_although_the_server_refuses_further_connections() {
     .await;
     worker.stop().await;
     assert_eq!(receiver.requests().len(), MANY);
+}
+
+#[tokio::test]
+async fn success_ends_a_failure_whose_health_was_not_stored_at_its_claim() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let settings = json!({"retry": {"schedule": ["1h"]}});
+    subscribe(&rig, "one", &receiver.url("/"), settings).await;
+    let proxy = proxy_for(&rig).await;
+    let worker = start_behind(&rig, &proxy, "").await;
+    let is_healthy = "select last_attempt_succeeded and failing_since is null
+        from subscription_cursors";
+    rig.events(1).await;
+    rig.db.wait_for(is_healthy, "true").await;
+
+    let gate = Gate::closed();
+    let storing = proxy.pause_when(At::statement("store::LOCK_CURSORS"), gate.clone());
+    receiver.respond("/", Script::status(400));
+    rig.events(1).await;
+    storing.wait(TIMEOUT).await;
+
+    receiver.respond("/", Script::status(200));
+    rig.events(1).await;
+    until(TIMEOUT, "a success", async || {
+        rig.count("delivered").await == 2
+    })
+    .await;
+    gate.open();
+    worker.stop().await;
+
+    assert!(rig.db.query_one(is_healthy, &[]).await.get::<_, bool>(0));
 }

@@ -5,6 +5,7 @@ use crate::support::rig::{LONG_WAIT, Rig};
 use crate::support::scripts::{WRAP, start, unsent_reason, wait_for, with_script};
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::{TIMEOUT, until};
+use serde_json::json;
 
 const ENDLESS: &str = "for (;;) {}";
 
@@ -101,4 +102,22 @@ async fn delivery_without_a_turn_returns_to_the_queue_and_spends_nothing() {
     )
     .await;
     assert!(receiver.requests().is_empty());
+}
+
+/// The claim leaves a large body in the database, and the attempt fetches it.
+#[tokio::test]
+async fn script_gets_a_large_body() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let count = "webhook.payload = {length: webhook.payload.text.length};";
+    rig.subscribe_with(with_script(&receiver, "count", count))
+        .await;
+
+    let body = json!({"text": "x".repeat(300_000)}).to_string();
+    rig.event(body.as_bytes(), &[("Content-Type", "application/json")])
+        .await;
+    let _worker = start(&rig, "").await;
+
+    let requests = receiver.wait_for(1, TIMEOUT).await;
+    assert_eq!(requests[0].body, br#"{"length":300000}"#);
 }

@@ -2,9 +2,10 @@
 
 use crate::support::rig::{
     Rig, SOURCE, Worker, claim, claim_one, claim_request, claim_up_to, only_claim, record,
-    retryable, success,
+    retryable, settings_context, success,
 };
 use crate::support::window::{wait_for, waiting};
+use hooks_inspector_domain::push::subscriptions;
 use hooks_push_api::settings::NewSubscription;
 use hooks_push_worker::store::ClaimedDelivery;
 use hooks_testkit::gate::Gate;
@@ -193,4 +194,44 @@ async fn event_that_was_tried_first_is_counted_and_sent_once() {
         3,
         "the claim that only passes event 2 is repeated at once"
     );
+}
+
+#[tokio::test]
+async fn retry_after_pauses_the_subscription_until_its_url_changes() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(429).header("Retry-After", "200"));
+    let id = rig.subscribe("one", &receiver.url("/")).await;
+    rig.many_events(100).await;
+
+    let worker = rig.worker("").await;
+    wait_for(
+        &rig,
+        "backoff_until > now() + interval '100 seconds' and window_reason = 'rate_limited'",
+    )
+    .await;
+
+    assert_eq!(claim_up_to(&rig.connection().await, 100).await, []);
+    assert!(
+        receiver.requests().len() <= 20,
+        "{}",
+        receiver.requests().len()
+    );
+
+    let moved = json!({"url": receiver.url("/moved")})
+        .as_object()
+        .cloned()
+        .expect("an object");
+    until(TIMEOUT, "all results", async || {
+        rig.count("processing").await == 0
+    })
+    .await;
+    subscriptions::update(&rig.operator().await, &settings_context(), &id, &moved)
+        .await
+        .expect("changed");
+    until(TIMEOUT, "all events", async || {
+        rig.count("delivered").await == 100
+    })
+    .await;
+    worker.stop().await;
 }

@@ -1,54 +1,15 @@
 //! The ten cases of the backfill policy (stream.md, "Backfill"), with the clock fixed at noon.
 
+use crate::support::backfill::{FRESH, NOON, STALE, at_noon, relay_at_noon, relay_with, signed};
 use crate::support::log::lines_about;
 use crate::support::{Setup, TestApp, sequences, sequences_until, signed_event};
-use hooks_core::Clock;
-use hooks_subscribe::app::Dependencies;
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::events::NewEvent;
 use hooks_testkit::sse::SseItem;
-use time::macros::datetime;
-use time::{Duration, OffsetDateTime};
-
-const NOON: OffsetDateTime = datetime!(2026-05-09 12:00 UTC);
-
-fn at_noon() -> Dependencies {
-    Dependencies {
-        clock: Clock::fixed(NOON).0,
-        ..Dependencies::default()
-    }
-}
-
-async fn relay_at_noon(sources: &'static [&'static str]) -> TestApp {
-    Setup {
-        sources,
-        dependencies: at_noon(),
-        ..Setup::default()
-    }
-    .start()
-    .await
-}
-
-/// An event signed this many seconds before noon.
-fn signed(seconds_ago: i64) -> NewEvent<'static> {
-    signed_event(Some(NOON - Duration::seconds(seconds_ago)))
-}
+use time::Duration;
 
 /// The number of completed initial backfills.
 const DRAINS: &str = "hooks_subscribe_initial_backfills_total{source=\"render\"}";
-
-/// The age in seconds of an event outside the five-minute window.
-const STALE: i64 = 600;
-/// The age in seconds of an event inside the window.
-const FRESH: i64 = 60;
-
-async fn relay_with(seconds_ago: &[i64]) -> TestApp {
-    let relay = relay_at_noon(&["render"]).await;
-    for ago in seconds_ago {
-        relay.writer.append_quietly(&signed(*ago)).await;
-    }
-    relay
-}
 
 /// The events that a new listener gets in its initial backfill. A stale event appended afterwards marks
 /// the end, because only a live stream sends it.
@@ -248,54 +209,4 @@ async fn late_linear_event_is_skipped_although_ingest_accepts_it() {
     relay.writer.append_quietly(&signed(FRESH)).await;
 
     assert_eq!(backfilled(&relay).await, [2]);
-}
-
-/// The newest change and the row count of every table that a skip must not change.
-async fn rows_everywhere(relay: &TestApp) -> Vec<(String, i64)> {
-    let tables = relay
-        .db
-        .query(
-            "select relname::text from pg_class
-             where relkind = 'r' and relnamespace = 'hooks_relay'::regnamespace
-                and relname not in ('listeners', 'service_instances') order by 1",
-            &[],
-        )
-        .await;
-
-    let mut counts = Vec::new();
-    for table in tables {
-        let name: String = table.get(0);
-        let query = format!("select count(*), coalesce(max(xmin::text::bigint), 0) from {name}");
-        let row = relay.db.query_one(&query, &[]).await;
-        counts.push((format!("{name} {}", row.get::<_, i64>(1)), row.get(0)));
-    }
-    counts
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn skipping_events_writes_no_rows() {
-    let relay = relay_with(&[STALE, STALE, FRESH]).await;
-
-    // The first use of the token writes a row too, so wait for it before comparing.
-    drop(relay.listen("/subscribe/render?since=latest").await);
-    hooks_testkit::until(TIMEOUT, "the token's last use", async || {
-        let row = relay
-            .db
-            .query_one(
-                "select count(*) from tokens where last_used_at is not null",
-                &[],
-            )
-            .await;
-        row.get::<_, i64>(0) == 1
-    })
-    .await;
-    let before = rows_everywhere(&relay).await;
-
-    let mut stream = relay.listen("/subscribe/render?since=0").await;
-    assert_eq!(
-        sequences_until(&mut stream, "skipped 2 stale events 1..2").await,
-        [3]
-    );
-
-    assert_eq!(rows_everywhere(&relay).await, before);
 }

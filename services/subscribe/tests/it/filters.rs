@@ -1,60 +1,18 @@
 //! Streams and lists of the events that match a filter.
 
-use crate::support::filters::with_type;
+use crate::support::filters::{CHECKS, PAID, next_events, until_notice, with_type};
 use crate::support::replays::request_replay;
-use crate::support::{Setup, TestApp, fresh_event, listen_with, now, sequences, signed_event};
+use crate::support::{Setup, TestApp, fresh_event, listen_with, now, signed_event};
 use hooks_testkit::TIMEOUT;
 use hooks_testkit::events::NewEvent;
-use hooks_testkit::sse::{Message, Stream};
 use serde_json::json;
 
-const PAID: &str = "/subscribe/render?where=type=paid";
-const CHECKS: &str = "hooks_subscribe_filter_checks_total{source=\"render\"}";
 const FILTERED: &str = "hooks_subscribe_filtered_total{source=\"render\"}";
 
 fn with_body(body: impl Into<Vec<u8>>) -> NewEvent<'static> {
     NewEvent {
         body: body.into(),
         ..fresh_event()
-    }
-}
-
-/// The next message that is not about the stream itself, and the notices before it.
-async fn next_event(stream: &mut Stream) -> (Message, Vec<Message>) {
-    let mut notices = Vec::new();
-    loop {
-        let message = stream.next_message(TIMEOUT).await;
-        if message.event.as_deref() != Some("hooks.notice") {
-            return (message, notices);
-        }
-        notices.push(message);
-    }
-}
-
-async fn next_events(stream: &mut Stream, n: usize) -> Vec<i64> {
-    let mut sequences = Vec::new();
-    while sequences.len() < n {
-        sequences.push(next_event(stream).await.0.sequence());
-    }
-    sequences
-}
-
-/// Reads up to the notice that moves the cursor to `cursor`. Returns how many events the notices
-/// leave out.
-async fn until_notice(stream: &mut Stream, cursor: i64) -> u64 {
-    let mut count = 0;
-    loop {
-        let notice = stream.next_message(TIMEOUT).await;
-        assert_eq!(
-            notice.event.as_deref(),
-            Some("hooks.notice"),
-            "an event came: {}",
-            notice.data
-        );
-        count += notice.json()["count"].as_u64().expect("a count");
-        if notice.sequence() == cursor {
-            return count;
-        }
     }
 }
 
@@ -87,66 +45,6 @@ async fn client_that_reconnects_gets_each_matching_event_once_and_reads_no_other
         .expect("a stream");
     assert_eq!(next_events(&mut stream, 1).await, [8]);
     assert_eq!(relay.metric(FILTERED).await, 5.0);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn notices_are_fewer_than_the_events_that_they_cover() {
-    let relay = TestApp::start().await;
-    let mut stream = relay.listen(PAID).await;
-    assert_eq!(stream.next_message(TIMEOUT).await.sequence(), 0);
-
-    for _ in 0..300 {
-        relay.writer.append_quietly(&with_type("other")).await;
-    }
-
-    let mut notices: Vec<Message> = Vec::new();
-    while notices.last().is_none_or(|notice| notice.sequence() < 300) {
-        notices.push(stream.next_message(TIMEOUT).await);
-    }
-
-    let counts: u64 = notices
-        .iter()
-        .filter_map(|notice| notice.json()["count"].as_u64())
-        .sum();
-    assert_eq!(counts, 300);
-    assert!(notices.len() < 100, "{} notices", notices.len());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn listeners_with_equal_filters_share_the_check_of_an_event() {
-    let relay = TestApp::start().await;
-    let json = "/subscribe/render?where=%7B%22type%22%3A%20%22paid%22%7D";
-    let mut streams = Vec::new();
-    for path in [
-        PAID,
-        PAID,
-        json,
-        "/subscribe/render?where=type=other",
-        "/subscribe/render",
-    ] {
-        streams.push(relay.listen(path).await);
-    }
-
-    // The last listener has no notice that says when it is connected.
-    relay
-        .wait_metric(
-            "hooks_subscribe_listeners{source=\"render\"}",
-            |listeners| listeners == 5.0,
-        )
-        .await;
-
-    for kind in ["paid", "other", "paid", "last"] {
-        relay.writer.append(&with_type(kind)).await;
-    }
-
-    for stream in &mut streams[..3] {
-        assert_eq!(next_events(stream, 2).await, [1, 3]);
-        assert_eq!(until_notice(stream, 4).await, 1);
-    }
-    assert_eq!(next_events(&mut streams[3], 1).await, [2]);
-    until_notice(&mut streams[3], 4).await;
-    assert_eq!(sequences(&mut streams[4], 4).await, [1, 2, 3, 4]);
-    assert_eq!(relay.metric(CHECKS).await, 8.0, "four events, two filters");
 }
 
 /// Returns JSON whose member `last` follows a text of this many bytes.

@@ -4,7 +4,10 @@
 #[allow(dead_code, reason = "the quick tests use the rest")]
 mod support;
 
+mod access;
+mod backfill;
 mod cutting;
+mod erasure;
 mod filters;
 mod memory;
 mod outages;

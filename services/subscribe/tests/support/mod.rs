@@ -1,5 +1,6 @@
 //! A relay for one test: a database, the running service, and a writer that appends events.
 
+pub mod backfill;
 pub mod cutting;
 pub mod erasure;
 pub mod filters;

@@ -1,18 +1,12 @@
 //! In production, maintenance is a job of its own, and the push-workers never get its role.
 
-use crate::support::maintenance_job::{URL, start_job};
-use crate::support::{SOURCES, store_event, whole_relay};
-use hooks_testkit::config::ConfigFile;
-use hooks_testkit::db::TestDb;
+use crate::support::maintenance_job::{OLD_AUDIT_ROW, OLD_AUDIT_ROWS, URL, start_job};
+use crate::support::{store_event, whole_relay};
 use hooks_testkit::http::get;
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::relay::{Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
-
-const OLD_AUDIT_ROW: &str =
-    "insert into audit (at, actor, action, subject) values ('2000-01-01', 'a', 'b', 'c')";
-const OLD_AUDIT_ROWS: &str = "select count(*) from audit where at < '2001-01-01'";
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).expect(path)
@@ -190,37 +184,6 @@ async fn relay_works_with_the_job_and_reports_when_it_is_missing_or_late() {
     let worker = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
     until(TIMEOUT, "the metrics", async || {
         times(&worker).await == [1000, 2000]
-    })
-    .await;
-}
-
-fn with_audit_retention(retention: &str) -> String {
-    format!(
-        "push: {{maintenance_every: 1s}}\n\
-         inspector: {{audit_retention: {retention}}}\n\
-         {SOURCES}"
-    )
-}
-
-#[tokio::test]
-async fn job_repeats_and_reads_the_file_again_without_a_reload() {
-    let db = TestDb::create().await;
-    let config = ConfigFile::write(&with_audit_retention("forever"));
-    db.execute(OLD_AUDIT_ROW, &[]).await;
-
-    let _job = start_job(&db, &config);
-    let old_rows = async || db.query_one(OLD_AUDIT_ROWS, &[]).await.get::<_, i64>(0);
-    until(TIMEOUT, "the first run", async || {
-        !db.query("select from last_maintenance", &[])
-            .await
-            .is_empty()
-    })
-    .await;
-    assert_eq!(old_rows().await, 1);
-
-    config.rewrite(&with_audit_retention("400d"));
-    until(TIMEOUT, "a run with the new file", async || {
-        old_rows().await == 0
     })
     .await;
 }

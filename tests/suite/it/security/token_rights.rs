@@ -1,6 +1,6 @@
 //! Rights are checked when they are used, by the same rules in every service.
 
-use crate::support::token_rights::{SOURCES, create, plaintext, readable_sources};
+use crate::support::token_rights::SOURCES;
 use crate::support::whole_relay;
 use hooks_testkit::relay::Program;
 use serde_json::json;
@@ -46,35 +46,4 @@ async fn one_login_serves_subscribe_and_the_inspector() {
         "{}",
         elsewhere.stderr
     );
-}
-
-#[tokio::test]
-async fn personal_token_has_only_its_scopes_and_creates_no_others() {
-    let relay = whole_relay(SOURCES).await;
-
-    for (role, scopes) in [("member", "one"), ("operator", "one,operator")] {
-        let (_, login) = relay.user(role, role, &["one", "two"]).await;
-        let add = ["tokens", "add", "--kind", "pat", "--scope", scopes];
-        let output = relay.hooksctl(&login).run(&add).await.expect_success();
-        let token = output.stdout.trim();
-        let printed = format!("for {} (shown", scopes.replace(',', ", "));
-        assert!(output.stderr.contains(&printed), "{output:?}");
-
-        assert_eq!(readable_sources(&relay, token).await, ["one"]);
-        for path in [
-            "/api/me/tokens",
-            "/api/tokens",
-            "/me/tokens",
-            "/api/invites",
-        ] {
-            let wider = json!({"name": "wider", "scopes": ["two"]});
-            let response = relay.call(token, "POST", path, wider).await;
-            assert_eq!(response.status, 403, "{path}");
-        }
-    }
-
-    // An administrator's own token is limited in the same way.
-    let (_, login) = relay.user("ada", "admin", &[]).await;
-    let narrow = create(&relay, &login, "/api/me/tokens", "pat", "two").await;
-    assert_eq!(readable_sources(&relay, plaintext(&narrow)).await, ["two"]);
 }

@@ -1,9 +1,7 @@
 //! Tests the kit's databases: they are migrated and have the services' roles.
 
 use hooks_testkit::db::TestDb;
-use hooks_testkit::pg::{Cluster, ClusterOptions, ROLES};
-use hooks_testkit::until;
-use std::time::Duration;
+use hooks_testkit::pg::ROLES;
 
 #[tokio::test]
 async fn every_role_can_log_in_to_a_migrated_database() {
@@ -47,27 +45,4 @@ async fn cloned_database_has_the_owner_and_grants_of_its_template() {
         clone.get::<_, Vec<String>>(2),
         template.get::<_, Vec<String>>(2)
     );
-}
-
-#[tokio::test]
-async fn dropping_a_test_db_drops_its_database_but_not_the_cluster() {
-    let cluster = Cluster::start(ClusterOptions::default()).await;
-    let db = TestDb::on(&cluster).await;
-    let name = db.name().to_owned();
-
-    drop(db);
-
-    let admin = cluster.superuser_client("postgres").await;
-    until(
-        Duration::from_secs(10),
-        "the database to be dropped",
-        async || {
-            admin
-                .query("select 1 from pg_database where datname = $1", &[&name])
-                .await
-                .expect("query")
-                .is_empty()
-        },
-    )
-    .await;
 }

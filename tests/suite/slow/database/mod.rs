@@ -4,6 +4,7 @@ mod aurora_and_neon;
 mod commit_order;
 mod failover;
 mod kept_events;
+mod maintenance_job;
 mod restore;
 mod retention;
 mod retention_settings;

@@ -5,6 +5,7 @@ use crate::support::several_hosts::with_hosts;
 use crate::support::{post_with_key, with_sources};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
+use hooks_testkit::pg::{Cluster, ClusterOptions};
 use hooks_testkit::proxy::{DeadHost, Proxy};
 use hooks_testkit::relay::{ADMIN, Program, Relay};
 use hooks_testkit::{TIMEOUT, until};
@@ -144,5 +145,45 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
     relay
         .subscribe()
         .wait_log("lost the LISTEN connection", TIMEOUT)
+        .await;
+}
+
+#[tokio::test]
+async fn reads_move_to_another_standby_if_theirs_freezes() {
+    let primary = Cluster::start(ClusterOptions::default()).await;
+    let db = TestDb::on(&primary).await;
+    let standby = primary.standby().await;
+    let first_host = Proxy::to(standby.address()).await;
+    let second_host = Proxy::to(standby.address()).await;
+
+    let config = hooks_testkit::config::ConfigFile::write("sources: {}");
+    let url = db.url_for("subscribe");
+    let subscribe = Program::Subscribe
+        .launch_on(&config, &url)
+        .env(
+            "HOOKS_SUBSCRIBE_READ_DATABASE_URL",
+            with_hosts(
+                &url,
+                &[primary.address(), first_host.addr(), second_host.addr()],
+            ),
+        )
+        .start_ready(TIMEOUT)
+        .await;
+    until(TIMEOUT, "a connection to the standby", async || {
+        first_host.connections() > 0
+    })
+    .await;
+
+    first_host.blackhole().await;
+
+    subscribe
+        .wait_log("events are read from the primary", TIMEOUT)
+        .await;
+    until(TIMEOUT, "a connection to the other standby", async || {
+        second_host.connections() > 0
+    })
+    .await;
+    subscribe
+        .wait_log("events are read from the standby again", TIMEOUT)
         .await;
 }

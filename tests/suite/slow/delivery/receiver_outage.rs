@@ -5,13 +5,12 @@ use crate::support::receiver_outage::{
     API_KEY_SOURCE, SIX_MINUTES, STRIPE, arrivals, assert_text, fail, is_fresh, pay, system_events,
 };
 use crate::support::{post_with_key, push_relay, store_event, whole_relay, with_sources};
-use hooks_testkit::TIMEOUT;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Service, Signal};
 use hooks_testkit::receiver::Script;
-use hooks_testkit::relay::replay_request;
-use hooks_testkit::relay::{ADMIN, Program, Relay};
+use hooks_testkit::relay::{ADMIN, Program, Relay, replay_request};
 use hooks_testkit::sign::{self, borrowed};
+use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
 
 async fn stop(service: &Service) {
@@ -431,5 +430,72 @@ async fn rejecting_and_silent_sources_are_reported_until_they_recover() {
     assert_text(
         &events[2],
         "Source beat has received no event for 6 minutes",
+    );
+}
+
+#[tokio::test]
+async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
+    let relay = whole_relay(API_KEY_SOURCE).await;
+    let _second = relay.launch(Program::PushWorker).start_ready(TIMEOUT).await;
+    fail(&relay, 3, &[]).await;
+
+    let doctor = relay.try_ctl_with(&["doctor"], &[]).await;
+    let command =
+        "hooksctl subscriptions add hooks.system URL --name alerts --ordering-key subject";
+    assert!(doctor.stdout.contains(command), "{doctor:?}");
+
+    relay.add_subscription("hooks.system", "chat", &[]).await;
+    let give_up = "update deliveries
+        set state = 'failed', failure = 'exhausted', completed_at = now()
+        where sequence = 1";
+    relay.db.execute(give_up, &[]).await;
+    relay
+        .db
+        .execute(
+            &format!(
+                "update subscription_cursors set failing_since = failing_since - {SIX_MINUTES}"
+            ),
+            &[],
+        )
+        .await;
+
+    system_events(&relay, "failing.opened").await;
+    let failing = arrivals(&relay, "/chat", 1).await[0].json();
+    let text = "2 events fail with 500 at subscription shop, and 1 more was given up. No request has \
+        succeeded for 6 minutes.";
+    assert_text(&failing, text);
+    assert_eq!(failing["source"], json!("door"));
+    assert_eq!(failing["data"]["cause"], json!("500"));
+
+    until(TIMEOUT, "the gauge", async || {
+        let metrics = hooks_testkit::http::get(relay.worker().admin().await, "/metrics", &[])
+            .await
+            .text();
+        metrics.contains("hooks_push_failing_seconds{subscription=\"shop\"} 3")
+    })
+    .await;
+
+    relay.receiver.respond("/shop", Script::status(200));
+    relay.ctl(&["subscriptions", "test", "shop"]).await;
+    relay
+        .db
+        .wait_for(
+            "select count(*) from subscription_cursors where failing_since is not null",
+            "1",
+        )
+        .await;
+
+    store_event(&relay, "door", &[], b"{}").await;
+    let states = "select string_agg(concat(state, attempts, cycle_attempts), ' ' order by sequence)
+        from deliveries where source = 'door'";
+    relay
+        .db
+        .wait_for(states, "failed11 delivered21 delivered21 delivered11")
+        .await;
+    let alerts = system_events(&relay, "failing.opened failing.ended").await;
+    let text = alerts[1]["text"].to_string();
+    assert!(
+        text.contains("The problem lasted 6 minutes, from "),
+        "{text}"
     );
 }

@@ -318,3 +318,38 @@ async fn unfinished_uploads_of_a_publisher_cost_others_no_webhook() {
     let response = oldest.recv().await.expect("a response");
     assert_eq!(response.status, 503, "it should have been displaced");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn revoked_token_loses_its_stream_although_the_pool_is_stuck() {
+    let relay = start("", &[Program::Subscribe]).await;
+    let mut stream = relay.listen(GREEDY, "shop").await;
+    store(&relay, 2).await;
+    stream.next_message(TIMEOUT).await;
+
+    // Only the connection for new events stays, and the pool cannot open another.
+    let pinned = "select pid from pg_stat_activity
+        where datname = current_database() and wait_event_type = 'Lock'";
+    let client = relay.db.client().await;
+    let lock = "begin; lock table erasure_revision";
+    client.batch_execute(lock).await.expect(lock);
+    let pinned_pid: i32 = until(TIMEOUT, "the check for erasures", async || {
+        relay
+            .db
+            .query(pinned, &[])
+            .await
+            .first()
+            .map(|row| row.get(0))
+    })
+    .await;
+    let name = relay.db.name();
+    let starve = format!(
+        "alter database {name} connection limit 0; commit;
+         select pg_terminate_backend(pid, 60000) from pg_stat_activity
+         where datname = '{name}' and usename = 'hooks_subscribe' and pid <> {pinned_pid}"
+    );
+    client.batch_execute(&starve).await.expect(&starve);
+
+    client.batch_execute(REVOKE).await.expect(REVOKE);
+
+    assert_eq!(stream.to_end(TIMEOUT).await.1, StreamEnd::Cut);
+}

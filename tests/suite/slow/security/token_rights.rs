@@ -246,3 +246,34 @@ async fn lists_show_what_a_token_may_really_do() {
     let page = relay.get(ADMIN, "/tokens").await.text();
     assert!(page.contains("with all their sources") && !page.contains("one · "));
 }
+
+#[tokio::test]
+async fn personal_token_has_only_its_scopes_and_creates_no_others() {
+    let relay = whole_relay(SOURCES).await;
+
+    for (role, scopes) in [("member", "one"), ("operator", "one,operator")] {
+        let (_, login) = relay.user(role, role, &["one", "two"]).await;
+        let add = ["tokens", "add", "--kind", "pat", "--scope", scopes];
+        let output = relay.hooksctl(&login).run(&add).await.expect_success();
+        let token = output.stdout.trim();
+        let printed = format!("for {} (shown", scopes.replace(',', ", "));
+        assert!(output.stderr.contains(&printed), "{output:?}");
+
+        assert_eq!(readable_sources(&relay, token).await, ["one"]);
+        for path in [
+            "/api/me/tokens",
+            "/api/tokens",
+            "/me/tokens",
+            "/api/invites",
+        ] {
+            let wider = json!({"name": "wider", "scopes": ["two"]});
+            let response = relay.call(token, "POST", path, wider).await;
+            assert_eq!(response.status, 403, "{path}");
+        }
+    }
+
+    // An administrator's own token is limited in the same way.
+    let (_, login) = relay.user("ada", "admin", &[]).await;
+    let narrow = create(&relay, &login, "/api/me/tokens", "pat", "two").await;
+    assert_eq!(readable_sources(&relay, plaintext(&narrow)).await, ["two"]);
+}

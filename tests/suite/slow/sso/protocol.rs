@@ -1,15 +1,17 @@
 //! What the inspector accepts from a provider and from a returning browser.
 
 use crate::support::sso::browser::{Browser, authorization};
-use crate::support::sso::provider::{DISCOVERY, new_key, parameter, signed, tokens};
+use crate::support::sso::provider::{CODE, DISCOVERY, new_key, parameter, signed, tokens};
 use crate::support::sso::{CLIENT_SECRET, Setup};
 use crate::support::store_event;
+use base64::prelude::Engine as _;
 use hooks_testkit::http::get;
 use hooks_testkit::process::Launch;
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use hooks_testkit::relay::{ADMIN, KEYS, Program};
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
+use sha2::Digest as _;
 
 #[tokio::test]
 async fn client_secret_is_in_the_body_if_the_provider_accepts_only_that() {
@@ -229,4 +231,64 @@ async fn unauthenticated_client_at_the_same_address_locks_nobody_out() {
     setup.provider.issue(&started, &json!({}));
     known.get(&started.callback()).await;
     assert!(known.is_signed_in().await);
+}
+
+#[tokio::test]
+async fn callback_works_once_and_only_in_the_browser_that_started() {
+    let setup = Setup::start().await;
+    setup.ada().await;
+
+    for case in [
+        "no cookie",
+        "another cookie",
+        "wrong state",
+        "no state",
+        "token in the query",
+        "late",
+        "second use",
+        "error",
+    ] {
+        let mut browser = setup.browser().await;
+        let started = browser.start("/login", &[]).await;
+        let token = setup.provider.issue(&started, &json!({}));
+        let state = started.get("state");
+
+        let mut callback = started.callback();
+        match case {
+            "no cookie" => browser.cookies.clear(),
+            "another cookie" => _ = browser.start("/login", &[]).await,
+            "wrong state" => callback.push('0'),
+            "no state" => callback = format!("/login/oidc?code={CODE}"),
+            "token in the query" => {
+                callback = format!("/login/oidc?state={state}&id_token={token}")
+            }
+            "late" => {
+                _ = setup
+                    .relay
+                    .db
+                    .execute("update oidc_requests set expires_at = now()", &[])
+                    .await
+            }
+            "second use" => assert!(browser.clone().get(&callback).await.status < 400),
+            _ => {
+                callback = format!(
+                    "/login/oidc?state={state}&error=access_denied&error_description=call-mallory"
+                )
+            }
+        }
+
+        let page = setup.assert_rejected(case, &mut browser, &callback).await;
+        assert_eq!(page.contains("access_denied"), case == "error");
+
+        let audit: String = setup
+            .relay
+            .db
+            .query_one("select json_agg(audit)::text from audit", &[])
+            .await
+            .get(0);
+        let written = page + &audit + &setup.relay.inspector().logs();
+        for hidden in [CODE, CLIENT_SECRET, &state, &token, "call-mallory"] {
+            assert!(!written.contains(hidden), "{case}: {hidden}");
+        }
+    }
 }

@@ -1,3 +1,5 @@
 //! The tests of `tests/kit`.
 
 mod cluster;
+mod database;
+mod process;
