@@ -1,7 +1,6 @@
 //! Access control: accepted tokens, and the status and text of each rejection.
 
 use crate::support::{Setup, TestApp, fresh_event, listen_with, mint, sequences};
-use hooks_core::service::RunningService as _;
 use hooks_testkit::events::NewEvent;
 
 #[tokio::test(flavor = "multi_thread")]

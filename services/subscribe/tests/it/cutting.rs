@@ -3,7 +3,6 @@
 use crate::support::cutting::overfill_buffers;
 use crate::support::{TestApp, fresh_event, listen_with, mint, sequences};
 use hooks_core::secrets::token;
-use hooks_core::service::RunningService as _;
 use hooks_testkit::sse::{Stream, StreamEnd};
 use hooks_testkit::{TIMEOUT, panics};
 use std::time::{Duration, Instant};

@@ -4,14 +4,12 @@ use crate::support::sso::browser::{Browser, authorization};
 use crate::support::sso::provider::{CODE, DISCOVERY, new_key, parameter, signed, tokens};
 use crate::support::sso::{CLIENT_SECRET, Setup};
 use crate::support::store_event;
-use base64::prelude::Engine as _;
 use hooks_testkit::http::get;
 use hooks_testkit::process::Launch;
 use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use hooks_testkit::relay::{ADMIN, KEYS, Program};
 use hooks_testkit::{TIMEOUT, until};
 use serde_json::json;
-use sha2::Digest as _;
 
 #[tokio::test]
 async fn client_secret_is_in_the_body_if_the_provider_accepts_only_that() {
