@@ -19,10 +19,8 @@ const MAX_FOR_SCATTERED_COUNT: i64 = 6_000;
 /// Statements that may read more, and what their cost depends on. None depends on the length of the
 /// log or of the delivery history.
 const HIGHER_LIMITS: &[(&str, i64)] = &[
-    // The candidates for a page of 500 events, and those that each source reads ahead: here, up to
-    // 740. Each may lie in another page.
-    ("events::LIST", 3_500),
     // A batch of 200 candidates, or a page of 500 events, which may each lie in another page.
+    ("events::LIST", 2_500),
     ("events::CONTENTS", 2_500),
     // Up to 10,001 deliveries that are failed or open, which may each lie in another page.
     ("events::IN_STATES", 4_000),

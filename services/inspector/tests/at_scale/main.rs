@@ -26,7 +26,7 @@ use time::OffsetDateTime;
 use walk::Places;
 
 /// The middle of the large log. It is counted from the log's start, because the cost of a page
-/// depends on where it begins. This hour has the most expensive page of one type.
+/// depends on where it begins.
 const MIDDLE: &str = "(select began + interval '10 days 20 hours' from fixture.origin)";
 
 /// Looks up the objects whose ids appear in paths. `middle` is SQL for a time within the log.
@@ -180,14 +180,16 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
         walker.follow_pages(&admin, path, 30).await;
     }
     let deep = format!("&limit=500&until={}", places.middle);
-    for path in [
-        "/api/events?",
-        "/api/events?source=alpha",
-        "/api/events?type=star",
-    ] {
+    for path in ["/api/events?", "/api/events?source=alpha"] {
         walker
             .follow_pages(&admin, &format!("{path}{deep}"), 5)
             .await;
+    }
+    // The hour decides which sources need more rows at the same time.
+    let day = &places.middle[.."2000-01-01".len()];
+    for hour in 0..24 {
+        let path = format!("/api/events?type=star&limit=500&until={day}T{hour:02}:00:00Z");
+        walker.follow_pages(&admin, &path, 5).await;
     }
     for path in [
         "/api/deliveries?limit=500",

@@ -155,11 +155,13 @@ impl<'a> Candidates<'a> {
         let mut readers: Vec<_> = self.sources.iter_mut().filter(is_due).collect();
         // The row after a source's share shows that the source has no more among the missing ones.
         let share = missing.min(missing.div_ceil(readers.len().max(1)) + 1);
+        // Equally busy sources need rows at the same time, so each gets at most twice its share.
+        let max_batch = missing.min(2 * share);
 
         let mut requests = Vec::new();
         for reader in &mut readers {
             // A source that needs rows again is busier than the others.
-            reader.batch = (2 * reader.batch).clamp(share, missing);
+            reader.batch = (2 * reader.batch).clamp(share, max_batch);
             requests.push(reader.next_ranges(self.order));
         }
 
