@@ -1,5 +1,4 @@
-//! Secrets that providers send: shown once, replaced only if an operator allows it, and encrypted
-//! with new keys.
+//! A secret that a provider sends is shown once.
 
 use crate::support::captured_secrets::{
     FIRST_SECRET, NEW_KEY, OLD_KEY, count_audit_entries, ctl_with_keys, hand_over, start,

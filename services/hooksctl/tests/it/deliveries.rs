@@ -1,4 +1,4 @@
-//! `deliveries`, and `replay` by the relay.
+//! `deliveries`: retrying what has failed.
 
 use crate::support::relay::{
     add_subscription, as_admin, assert_says, push_relay, show_delivery, store_demo,

@@ -1,4 +1,4 @@
-//! The commands that add, change and delete managed sources.
+//! The list of sources.
 
 use crate::support::relay::{as_admin, push_relay, store_demo};
 

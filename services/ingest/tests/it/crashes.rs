@@ -1,4 +1,4 @@
-//! Acknowledged events survive when ingest or the database is killed.
+//! Acknowledged events survive when the database is killed.
 
 use crate::support::crashes::on_port;
 use crate::support::{FEEDS, SOURCES};

@@ -1,4 +1,4 @@
-//! How the API rejects request bodies that are invalid or slow.
+//! How the API rejects invalid request bodies.
 
 use crate::support::test_app::{As, TestApp};
 use serde_json::json;

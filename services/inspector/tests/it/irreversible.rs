@@ -1,4 +1,4 @@
-//! What can't be undone says what it costs, and a rotation keeps the promises of earlier ones.
+//! What can't be undone says what it costs.
 
 use crate::support::irreversible::{call, shop};
 use crate::support::push::{LOOPBACK, deliveries};

@@ -1,4 +1,4 @@
-//! Programs move to another host of the database, or say why none works.
+//! Programs say why no host of the database works.
 
 use crate::support::several_hosts::with_hosts;
 use hooks_testkit::db::TestDb;

@@ -1,5 +1,5 @@
-//! A receiver is down: signatures are renewed, a system event reports it, and the backlog is sent.
-//! The tests move times in the database instead of waiting.
+//! What a receiver gets after an outage: renewed signatures, and the type and the path. The tests
+//! move times in the database instead of waiting.
 
 use crate::support::receiver_outage::{STRIPE, arrivals, is_fresh, pay};
 use crate::support::{KEY, push_relay, store_event, whole_relay};
