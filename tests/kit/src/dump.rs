@@ -59,7 +59,7 @@ impl Dump {
         std::fs::read_to_string(self.folder.join(name)).expect(name)
     }
 
-    /// Creates the database as the release has left it [`AGE`] ago, without migrating it. Its roles
+    /// Creates the database as the release has left it `AGE` ago, without migrating it. Its roles
     /// have the [`role_prefix`], and no passwords yet.
     pub async fn load(&self) -> TestDb {
         let db = TestDb::empty_on(&Cluster::shared().await).await;
