@@ -510,8 +510,19 @@ fn is_same_listen(old: &ListenSetting, new: &ListenSetting) -> bool {
 /// Checks the subscriptions in `hooks.yaml` at startup, so that a mistake is noticed before
 /// somebody runs `hooksctl subscriptions apply`.
 fn check_declared(config: &PushConfig) -> Result<(), StartError> {
-    if let Err(errors) = declared::check(config, &config.push) {
-        let lines: Vec<String> = errors.iter().map(FieldError::to_string).collect();
+    let errors = declared::check(config, &config.push)
+        .err()
+        .unwrap_or_default();
+
+    // Only `apply` uses these filters, so one that a release has come to refuse stops no delivery.
+    let is_in_filter =
+        |error: &FieldError| error.field.split('.').skip(3).any(|name| name == "where");
+    let (in_filters, others): (Vec<_>, Vec<_>) = errors.into_iter().partition(is_in_filter);
+    for error in in_filters {
+        log::warn!("{error}");
+    }
+    if !others.is_empty() {
+        let lines: Vec<String> = others.iter().map(FieldError::to_string).collect();
         return Err(lines.join("\n").into());
     }
     Ok(())

@@ -5,12 +5,11 @@ use crate::document::{LARGE_BODY_BYTES, document, is_compressed, is_large_body};
 use crate::frame::{MessageKind, message};
 use crate::store::{self, ListPage, ListedEvent, StoredEvent};
 use futures_util::stream::{self, StreamExt as _};
-use hooks_core::api::SearchHint;
+use hooks_core::api::{SearchHint, Unjudged};
 use hooks_core::event::Event;
+use hooks_core::event::search::{filter_input, sample, with_searchable};
 use hooks_core::timing::day::Day;
-use hooks_filter::{
-    Document, EventSearch, Filter, Hint, RecentEvents, SampleEvent, SearchableEvent,
-};
+use hooks_filter::{Decision, EventSearch, Filter, Hint, RecentEvents};
 use hooks_postgres::Connection;
 use hooks_server::body_memory;
 use hooks_subscribe_api::ListQuery;
@@ -46,51 +45,28 @@ pub struct ContentConditions {
 }
 
 impl ContentConditions {
-    /// Whether a condition is about the body, and so could be used to guess a credential there.
-    /// Bare values don't count, because they never match a field with a credential.
+    /// See [`EventSearch::tests_body`].
     pub fn tests_body(&self) -> bool {
-        let filters = [self.filter.as_ref(), self.search.filter()];
-        filters.into_iter().flatten().any(Filter::needs_body)
+        self.search.tests_body() || self.filter.as_ref().is_some_and(Filter::needs_body)
     }
 
-    fn matches(&self, stored: &StoredEvent, locations: &Locations) -> bool {
-        self.matches_filter(stored) && self.matches_search(&stored.event, locations)
-    }
-
-    fn matches_filter(&self, stored: &StoredEvent) -> bool {
-        let Some(filter) = &self.filter else {
-            return true;
-        };
-
-        let body = stored.event.body.clone();
-        let document = document(&message(stored, MessageKind::InOrder), Some(body));
-        filter.matches(&document)
-    }
-
-    fn matches_search(&self, event: &Event, locations: &Locations) -> bool {
+    fn decide(&self, stored: &StoredEvent, locations: &Locations) -> Decision {
+        let event = &stored.event;
+        let by_filter = self.filter.as_ref().map_or(Decision::Match, |filter| {
+            let message = message(stored, MessageKind::InOrder);
+            filter.decide(&document(&message, Some(event.body.clone())))
+        });
         if self.search.is_empty() {
-            return true;
+            return by_filter;
         }
 
-        let document = masked_document(event, locations);
-        let fields = locations.credential_fields();
-        self.search.matches(&SearchableEvent {
-            ids: &[&event.event_id, event.provider_or_event_id()],
-            document: &document,
-            is_credential: &|name| fields.contains(name),
-            has_credential_in_body: locations.has_credential_in_body(),
+        let ids = [&event.event_id, event.provider_or_event_id()];
+        by_filter.and(|| {
+            with_searchable(&ids, &filter_input(event), locations, |event, _| {
+                self.search.decide(event)
+            })
         })
     }
-}
-
-fn masked_document(event: &Event, locations: &Locations) -> Document {
-    Document::event(&hooks_filter::EventParts {
-        event_type: event.event_type.as_deref(),
-        method: &event.method,
-        target: locations.masked_target(&event.target).as_bytes(),
-        headers: &locations.masked_headers(&event.target, &event.headers),
-        body: event.body.clone(),
-    })
 }
 
 /// Reads one page of a source's matching events. It ignores `filter` and `q` in `query`, because
@@ -110,6 +86,7 @@ pub struct EventScan<'a> {
 pub struct ScanPage<T> {
     pub items: Vec<T>,
     pub next_cursor: Option<i64>,
+    pub unjudged: Unjudged,
 }
 
 /// Turns an event that matches into an item of the page.
@@ -135,9 +112,14 @@ impl<'a> EventScan<'a> {
     }
 
     /// Lists the events that match, without their content.
-    pub async fn list(&self) -> Result<ListPage, Error> {
+    pub async fn list(&self) -> Result<ScanPage<ListedEvent>, Error> {
         if self.conditions.filter.is_none() && self.conditions.search.is_empty() {
-            return store::list(self.connection, self.source, self.query).await;
+            let page = store::list(self.connection, self.source, self.query).await?;
+            return Ok(ScanPage {
+                items: page.events,
+                next_cursor: page.next_cursor,
+                unjudged: Unjudged::default(),
+            });
         }
 
         let candidates = candidates(
@@ -148,19 +130,14 @@ impl<'a> EventScan<'a> {
             MAX_BYTES,
         )
         .await?;
-        let page = self
-            .collect_matches(candidates, self.query.limit(), |listed, _, _| listed)
-            .await?;
-        Ok(ListPage {
-            events: page.items,
-            next_cursor: page.next_cursor,
-        })
+        self.collect_matches(candidates, self.query.limit(), |listed, _, _| listed)
+            .await
     }
 
     /// Says why the search may have found nothing, if `page` is the first one and empty.
-    pub async fn hints(&self, page: &ListPage) -> Result<Vec<SearchHint>, Error> {
+    pub async fn hints(&self, page: &ScanPage<ListedEvent>) -> Result<Vec<SearchHint>, Error> {
         let is_first = self.query.before.is_none() && self.query.after.is_none();
-        if self.conditions.search.is_empty() || !page.events.is_empty() || !is_first {
+        if self.conditions.search.is_empty() || !page.items.is_empty() || !is_first {
             return Ok(Vec::new());
         }
 
@@ -179,11 +156,7 @@ impl<'a> EventScan<'a> {
         let locations = self.locations.clone();
         let hints = tokio::task::spawn_blocking(move || {
             for event in &events {
-                let fields = locations.credential_fields();
-                recent.add_sample(SampleEvent {
-                    document: masked_document(event, &locations),
-                    is_credential: Box::new(move |name| fields.contains(name)),
-                });
+                recent.add_sample(sample(&filter_input(event), &locations));
             }
             conditions.search.hints(&recent)
         });
@@ -229,6 +202,7 @@ impl<'a> EventScan<'a> {
         convert: ToItem<T>,
     ) -> Result<ScanPage<T>, Error> {
         let mut items = Vec::new();
+        let mut unjudged = Unjudged::default();
         let started = Instant::now();
         let last = candidates.events.last().map(|event| event.sequence);
         let day = |event: &ListedEvent| Day::containing(event.received_at);
@@ -243,13 +217,18 @@ impl<'a> EventScan<'a> {
         while let Some(batch) = batches.next().await {
             for (listed, stored) in batch? {
                 let sequence = listed.sequence;
-                items.extend(self.check(listed, stored, convert).await?);
+                match self.check(listed, stored, convert).await? {
+                    Ok(item) => items.push(item),
+                    Err(Decision::Unreadable(_)) => unjudged.add(self.source, sequence),
+                    Err(_) => {}
+                }
 
                 let is_over = items.len() as i64 == limit || started.elapsed() > TIME_LIMIT;
                 if is_over && Some(sequence) != last {
                     return Ok(ScanPage {
                         items,
                         next_cursor: Some(sequence),
+                        unjudged,
                     });
                 }
             }
@@ -258,6 +237,7 @@ impl<'a> EventScan<'a> {
         Ok(ScanPage {
             items,
             next_cursor: candidates.next_cursor,
+            unjudged,
         })
     }
 
@@ -281,13 +261,13 @@ impl<'a> EventScan<'a> {
         Ok(batch.into_iter().filter_map(with_content).collect())
     }
 
-    /// Converts an event from [`Self::read_batch`] into an item if it matches.
+    /// Converts an event from [`Self::read_batch`] into an item, or says why it is none.
     async fn check<T: Send + 'static>(
         &self,
         listed: ListedEvent,
         mut stored: StoredEvent,
         convert: ToItem<T>,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<Result<T, Decision>, Error> {
         // A large or compressed body needs a permit, which limits how many of them are in memory.
         let is_large = is_large_body(stored.body_bytes);
         let mut permit = None;
@@ -299,17 +279,15 @@ impl<'a> EventScan<'a> {
             let day = Day::containing(listed.received_at);
             match store::body(self.connection, self.source, listed.sequence, day).await? {
                 Some(body) => stored.event.body = body,
-                None => return Ok(None),
+                None => return Ok(Err(Decision::Excluded)),
             }
         }
 
         let conditions = self.conditions.clone();
         let locations = self.locations.clone();
-        let check = move || {
-            if !conditions.matches(&stored, &locations) {
-                return None;
-            }
-            Some(convert(listed, stored, &locations))
+        let check = move || match conditions.decide(&stored, &locations) {
+            Decision::Match => Ok(convert(listed, stored, &locations)),
+            other => Err(other),
         };
 
         if permit.is_none() {

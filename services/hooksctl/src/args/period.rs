@@ -14,9 +14,12 @@ pub struct Period {
     ///
     /// Also a date with a time, or a Unix time. It is local unless a zone follows:
     /// '2026-05-09 14:00 UTC'. A time of day that is still to come means yesterday's.
-    #[arg(long, value_parser = parse_time, value_name = "TIME")]
-    since: Option<Timestamp>,
+    #[arg(long, value_parser = parse_moment, value_name = "TIME")]
+    since: Option<Moment>,
     /// Before then, written like --since
+    ///
+    /// If --since names a day, a time of day is the first such time after it, and the same day
+    /// again means that whole day.
     #[arg(long, value_parser = parse_moment, value_name = "TIME")]
     until: Option<Moment>,
 }
@@ -32,19 +35,35 @@ pub struct PeriodBounds {
 impl Period {
     pub fn since(start: Timestamp) -> Self {
         Self {
-            since: Some(start),
+            since: Some(start.0.into()),
             until: None,
         }
     }
 
-    fn end(self) -> Option<Timestamp> {
-        let start = self.since.map(Into::into);
-        self.until.map(|until| until.as_end(start).into())
+    /// Parses the two ends, for a caller that has no command line.
+    pub fn parse(since: Option<&str>, until: Option<&str>) -> Result<Self, FieldError> {
+        let parse = |name, text: Option<&str>| {
+            let moment = text.map(parse_moment).transpose();
+            moment.map_err(|error| error.within(name))
+        };
+        Ok(Self {
+            since: parse("since", since)?,
+            until: parse("until", until)?,
+        })
+    }
+
+    pub fn start(self) -> Option<Timestamp> {
+        self.since.map(|since| since.at.into())
+    }
+
+    pub fn end(self) -> Option<Timestamp> {
+        let end = |until: Moment| until.as_end(self.since, &Zone::system()).into();
+        self.until.map(end)
     }
 
     /// Returns the start and the end. Fails unless the end is later than the start.
     pub fn bounds(self) -> Result<PeriodBounds, CommandError> {
-        if let Some(since) = self.since
+        if let Some(since) = self.start()
             && let Some(until) = self.end()
             && since >= until
         {
@@ -52,7 +71,7 @@ impl Period {
         }
 
         Ok(PeriodBounds {
-            from: self.since,
+            from: self.start(),
             until: self.end(),
         })
     }
@@ -64,7 +83,7 @@ impl Period {
     /// Prints the times that the options have resolved to, so that the user can check them.
     pub fn print(self) {
         let mut ends = Vec::new();
-        if let Some(since) = self.since {
+        if let Some(since) = self.start() {
             ends.push(format!("since {}", zoned_time(since.0)));
         }
         if let Some(until) = self.end() {
@@ -96,7 +115,7 @@ pub fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
     Ok(parse_moment(text)?.at.into())
 }
 
-fn parse_moment(text: &str) -> Result<Moment, FieldError> {
+pub fn parse_moment(text: &str) -> Result<Moment, FieldError> {
     moment::parse(text, OffsetDateTime::now_utc(), &Zone::system()).map_err(|error| {
         if parse_after(text.trim()).is_err() {
             return error;

@@ -5,6 +5,7 @@ use anyhow::{Context as _, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use hooks_core::api::Unjudged;
 use hooks_subscribe_api::ListQuery;
 
 /// The pages of one source's export, oldest first.
@@ -17,6 +18,8 @@ pub struct ExportPages {
     first: i64,
     last: i64,
     next: Option<ListQuery>,
+    /// The events so far that were left out, because the search cannot read them.
+    pub unjudged: Unjudged,
 }
 
 impl ExportPages {
@@ -45,6 +48,7 @@ impl ExportPages {
             first,
             last,
             next: Some(first_page),
+            unjudged: Unjudged::default(),
         }))
     }
 
@@ -62,6 +66,7 @@ impl ExportPages {
 
         let page = endpoint.export_page(&self.source, query).await?;
         self.next = page.next;
+        self.unjudged.extend(page.unjudged);
         Ok(page.open_lines)
     }
 

@@ -3,7 +3,7 @@
 use super::Endpoint;
 use anyhow::Result;
 use hooks_core::Timestamp;
-use hooks_core::api::{SearchHint, SearchPage};
+use hooks_core::api::{SearchHint, SearchPage, Unjudged};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::marker::PhantomData;
@@ -19,6 +19,8 @@ pub struct Pages<'a, T> {
     about: String,
     /// The time up to which the inspector has searched, if it has said so.
     pub searched_to: Option<Timestamp>,
+    /// The events so far that were left out, because a condition cannot read them.
+    pub unjudged: Unjudged,
     item: PhantomData<fn() -> T>,
 }
 
@@ -28,6 +30,8 @@ struct Response<T> {
     items: Vec<T>,
     next: Option<String>,
     searched_to: Option<Timestamp>,
+    #[serde(default)]
+    unreadable: Unjudged,
 }
 
 impl Endpoint {
@@ -43,6 +47,7 @@ impl Endpoint {
             next,
             about: about.to_owned(),
             searched_to: None,
+            unjudged: Unjudged::default(),
             item: PhantomData,
         })
     }
@@ -57,6 +62,7 @@ impl<T: DeserializeOwned> Pages<'_, T> {
         };
         let response: Response<T> = self.endpoint.get(url.clone(), &self.about).await?;
         self.searched_to = response.searched_to;
+        self.unjudged.extend(response.unreadable);
 
         // Use only the link's query. Its path lacks the prefix that a proxy may need, and following
         // the whole link could send the token elsewhere.

@@ -9,7 +9,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_filter::Filter;
-use hooks_subscribe_api::export::reopen;
+use hooks_subscribe_api::export::{UNREADABLE_HEADER, reopen};
 use hooks_subscribe_api::forward::ForwardReport;
 use hooks_subscribe_api::{
     CountQuery, EventCount, EventDetail, EventSummary, ListQuery, Order, SourceList,
@@ -32,6 +32,8 @@ pub struct ExportPage {
     /// matches.
     pub open_lines: Option<Bytes>,
     pub next: Option<ListQuery>,
+    /// The events that are left out, because a condition cannot read them.
+    pub unjudged: Vec<String>,
 }
 
 /// The query for the events with these numbers, oldest first.
@@ -189,11 +191,17 @@ impl Endpoint {
             None => None,
         };
 
+        let names = response.headers().get(UNREADABLE_HEADER);
+        let names = names.and_then(|names| names.to_str().ok());
+        let unjudged = names.into_iter().flat_map(|names| names.split(", "));
+        let unjudged = unjudged.map(str::to_owned).collect();
+
         let lines = self.bytes(response).await?;
         if lines.is_empty() {
             return Ok(ExportPage {
                 open_lines: None,
                 next,
+                unjudged,
             });
         }
 
@@ -201,6 +209,7 @@ impl Endpoint {
         Ok(ExportPage {
             open_lines: Some(lines.slice_ref(open)),
             next,
+            unjudged,
         })
     }
 

@@ -242,6 +242,12 @@ impl Tail {
                 self.screen
                     .note(&format!("{source}: waiting for events, Ctrl-C to stop"));
             }
+            StreamItem::Unjudged {
+                sequence, reason, ..
+            } => {
+                let text = crate::output::describe_unjudged(source, *sequence, *reason);
+                self.screen.note(&text);
+            }
             StreamItem::Unreadable { sequence, reason } => {
                 let event = match sequence {
                     Some(number) => format!("{source}/{number}"),

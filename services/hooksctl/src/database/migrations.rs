@@ -2,13 +2,13 @@
 
 use super::repeatable::{self, DEFINITIONS, HELPERS};
 use super::roles::{PasswordLookup, RoleOptions, Roles, password_variable};
-use super::{conversion, sequences, store};
+use super::{conversion, filters, sequences, store};
 use crate::error::CommandError;
 use anyhow::{Context, Result, bail};
 use hooks_core::db::{SCHEMA_VERSION, SchemaState, check_schema};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_input::secret_file;
-use hooks_postgres::{Connection, describe, query};
+use hooks_postgres::{Connection, describe, query, transaction};
 use refinery_core::{Migration, Runner};
 
 /// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.
@@ -127,6 +127,11 @@ async fn migrate_locked(
         report.warnings.extend(warnings);
         report.applied.push(CONVERSION.to_owned());
     } else {
+        if (conversion::CONVERTED_VERSION..filters::TRANSLATED_SINCE).contains(&version) {
+            let warning = transaction(connection, filters::keep_meanings(connection)).await?;
+            report.warnings.extend(warning);
+        }
+
         report.applied = repeatable::install_helpers(connection).await?;
         if !missing.is_empty() {
             report.applied.extend(run_migrations(connection).await?);

@@ -1,6 +1,7 @@
 //! Connects to the database and explains its errors.
 
 mod conversion;
+mod filters;
 pub mod migrations;
 mod repeatable;
 pub mod restore;

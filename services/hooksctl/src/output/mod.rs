@@ -18,6 +18,7 @@ mod screen;
 mod streams;
 mod table;
 mod text;
+mod unjudged;
 pub mod wording;
 
 pub use crate::platform::shell::quoted;
@@ -36,6 +37,7 @@ pub use table::{
     Column, Table, cut, fold, hanging, indented_prose, shortened, stdout_width, terminal_width,
 };
 pub use text::{compact_excerpt, excerpt, printable};
+pub use unjudged::{describe_unjudged, note_unjudged};
 
 use crate::error::{CommandError, Exit};
 use crate::platform::terminal;

@@ -100,7 +100,7 @@ fn type_in_encoded_body(source: &ReadySource, incoming: &IncomingRequest) -> Opt
     }
 
     let format = BodyFormat::from_headers(&incoming.headers);
-    let body = format.text(&format.decompress(&incoming.body).ok()?);
+    let body = format.text(&format.decompress(&incoming.body).ok()?)?;
     if body == incoming.body {
         // The verifier has already searched these bytes.
         return None;

@@ -5,6 +5,7 @@ use crate::events::{EventState, ReplayTargets};
 use crate::push::StateWord;
 use crate::quantity::grouped;
 use hooks_core::Timestamp;
+use hooks_core::api::Unjudged;
 use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
 use hooks_push_api::SubscriptionState;
 use serde::{Deserialize, Serialize};
@@ -92,6 +93,9 @@ pub struct ReplayBatch {
     /// The subscription that is still busy, if nothing was queued for that reason. Repeat the
     /// request in a moment.
     pub waiting_for: Option<BusySubscription>,
+    /// The events that are not replayed, because `q` cannot read their body.
+    #[serde(default, skip_serializing_if = "Unjudged::is_empty")]
+    pub unreadable: Unjudged,
 }
 
 impl ReplayBatch {

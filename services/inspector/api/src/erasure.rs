@@ -81,7 +81,7 @@ pub struct ErasurePlan {
     /// With `containing`: how many events this request has read.
     pub scanned: i64,
     /// With `containing`: events that may contain the text, because their body is binary or cannot
-    /// be decompressed.
+    /// be decoded. With `q`: up to 20 events that may match, because it cannot read their body.
     pub unreadable: Vec<EventKey>,
     /// With `containing`: ids of the rejected requests that contain the text, or whose body cannot
     /// be read.

@@ -71,7 +71,7 @@ text_enum! {
         EventExpired = "event_expired",
         /// 409: a step would delete or drop events that a subscription has not received.
         EventsUndelivered = "events_undelivered",
-        /// 409: the retention would expire stored events, and the request has `keep_stored_events`.
+        /// 409: the retention would expire stored events, and `keep_stored_events` is not `false`.
         EventsWouldExpire = "events_would_expire",
         /// 409: the first request with this `Idempotency-Key` is still running.
         IdempotencyInProgress = "idempotency_in_progress",

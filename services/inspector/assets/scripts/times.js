@@ -79,13 +79,15 @@ function nameDay(heading) {
  */
 export function showLocalTimes(root) {
   for (const time of all(root, "time[data-local]", HTMLTimeElement)) {
-    const { date, minute, second, short, isToday } = local(time.dateTime);
+    const { date, day, minute, second, short, isToday } = local(time.dateTime);
+    const year = date.startsWith(local(Date.now()).date.slice(0, 4)) ? "" : ` ${date.slice(0, 4)}`;
     /** @type {Record<string, string>} */
     const formats = {
       date: `${date} ${second}`,
       day: `${date.slice(5)} ${minute}`,
       clock: minute,
       short,
+      dated: `${day}${year} ${second.endsWith(":00") ? minute : second}`,
       recent: `${isToday ? "Today," : date} ${second}`,
     };
     time.textContent = formats[required(time.dataset.local)];

@@ -33,8 +33,9 @@ pub(super) fn redirect(context: &RequestContext) -> Result<Option<Response>, Err
         let parsed = query.get(name).map(|text| moment::parse(text, now, &zone));
         parsed.transpose().map_err(|error| error.within(name))
     };
-    let from = parse("from")?.map(|from| from.at);
-    let until = parse("until")?.map(|until| until.as_end(from));
+    let from = parse("from")?;
+    let until = parse("until")?.map(|until| until.as_end(from, &zone));
+    let from = from.map(|from| from.at);
 
     let mut exact = query.replacing(ZONE, None);
     for (name, at) in [("from", from), ("until", until)] {

@@ -13,7 +13,7 @@ use hooks_core::Timestamp;
 use hooks_core::api::MAX_PAGE_SIZE;
 use hooks_core::timing::timestamp::check_period;
 use hooks_inspector_api::ErrorCode;
-use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
+use hooks_inspector_api::erasure::{ErasurePlan, ErasureQuery, EventKey, PlannedEvent};
 use hooks_inspector_api::events::SearchQuery;
 use hooks_postgres::Connection;
 use std::collections::BTreeMap;
@@ -113,6 +113,7 @@ async fn plan_by_search(
     if filter.search.is_empty() {
         return Err(Error::invalid("q: must have at least one condition"));
     }
+    filter.search = filter.search.refusing_ambiguity();
     filter.without_deliveries = true;
     filter.below = parse_cursor_key(paging::decode(cursor.as_deref())?)?;
 
@@ -136,8 +137,22 @@ async fn plan_by_search(
         .map(|position| paging::encode(&cursor_key(&position)));
     Ok(ErasurePlan {
         events: events.collect(),
+        unreadable: page
+            .unjudged
+            .names()
+            .iter()
+            .filter_map(|name| event_key(name))
+            .collect(),
         next,
         ..ErasurePlan::default()
+    })
+}
+
+fn event_key(name: &str) -> Option<EventKey> {
+    let (source, sequence) = name.rsplit_once('/')?;
+    Some(EventKey {
+        source: source.to_owned(),
+        sequence: sequence.parse().ok()?,
     })
 }
 

@@ -115,8 +115,8 @@ impl Scan {
             }
 
             let content = Request::new(request.target, headers, request.body.into());
-            let is_whole = needle.find(&content).as_ref().map(Found::is_whole);
-            (request.id, is_whole, content.is_readable)
+            let (found, is_readable) = needle.find(&content);
+            (request.id, found.as_ref().map(Found::is_whole), is_readable)
         })
         .await?;
 
@@ -165,13 +165,13 @@ impl Scan {
         let outcomes = examine(batch, deadline, move |content: EventContent| {
             let headers = decode_headers(&content.headers);
             let request = Request::new(content.target, headers, content.body.into());
-            let found = needle.find(&request);
+            let (found, is_readable) = needle.find(&request);
 
             let event = PlannedEvent {
                 text_match: found.map(|found| needle.show(&found, &request, &locations)),
                 ..content.event.into()
             };
-            (event, request.is_readable)
+            (event, is_readable)
         });
 
         let mut reached = span.last_sequence;

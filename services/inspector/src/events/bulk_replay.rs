@@ -12,6 +12,7 @@ use crate::http::error::Error;
 use crate::http::{Json, RequestContext, paging};
 use crate::push::api::bulk::{deadline, stored_id};
 use crate::push::rights::IGNORE_FILTER_NEEDS_ADMIN;
+use hooks_core::api::Unjudged;
 use hooks_core::event::decode_headers;
 use hooks_core::timing::day::Day;
 use hooks_core::timing::timestamp::check_period;
@@ -155,6 +156,7 @@ pub(crate) async fn next_batch(
         cursor: (!is_finished).then(|| paging::encode(&cursor)),
         subscriptions: outcome.subscriptions,
         waiting_for: outcome.waiting_for,
+        unreadable: outcome.unjudged,
     })
 }
 
@@ -174,6 +176,7 @@ struct Replay<'a> {
 struct BatchOutcome {
     subscriptions: Vec<SubscriptionBatch>,
     waiting_for: Option<BusySubscription>,
+    unjudged: Unjudged,
 }
 
 /// A batch that has been read.
@@ -181,6 +184,7 @@ struct Batch {
     settings: BatchSettings,
     events: Vec<RecipientEvents>,
     next_cursor: ReplayCursor,
+    unjudged: Unjudged,
 }
 
 impl Replay<'_> {
@@ -190,7 +194,8 @@ impl Replay<'_> {
         unread: &[RangeInclusive<i64>],
     ) -> Result<Batch, Error> {
         let source = &self.request.source;
-        let scan = read(self.db, &self.filter, &self.recipients, source, unread).await?;
+        let (scan, unjudged) =
+            read(self.db, &self.filter, &self.recipients, source, unread).await?;
 
         let mut events = Vec::new();
         for (index, recipient) in self.recipients.iter().enumerate() {
@@ -214,6 +219,7 @@ impl Replay<'_> {
             settings,
             events,
             next_cursor,
+            unjudged,
         })
     }
 
@@ -226,7 +232,10 @@ impl Replay<'_> {
         let batch = self.read_batch(cursor, unread).await?;
         *cursor = batch.next_cursor;
 
-        let mut outcome = BatchOutcome::default();
+        let mut outcome = BatchOutcome {
+            unjudged: batch.unjudged,
+            ..BatchOutcome::default()
+        };
         for events in &batch.events {
             let result = classify_events(self.db, &batch.settings, events).await?;
             outcome.subscriptions.push(result);
@@ -256,6 +265,7 @@ impl Replay<'_> {
             }
 
             let batch = self.read_batch(cursor, unread).await?;
+            outcome.unjudged = batch.unjudged;
             batch_replay::start(db, &key, &batch.settings, batch.events).await?;
         }
 
@@ -351,8 +361,9 @@ fn check(context: &RequestContext, request: &BulkReplay) -> Result<(), Error> {
 
 fn event_filter(context: &RequestContext, request: &BulkReplay) -> Result<EventFilter, Error> {
     let search = Search::from_parameters(request.q.as_deref(), request.event_type.as_deref())?
-        .with_whole_values(!request.words);
-    if search.tests_body() && context.caller.visible_sources().covers(&request.source) {
+        .with_whole_values(!request.words)
+        .refusing_ambiguity();
+    if search.query().tests_body() && context.caller.visible_sources().covers(&request.source) {
         context.check_reads_bodies(&request.source)?;
     }
 
@@ -472,14 +483,14 @@ impl Scan {
 }
 
 /// Reads one batch from the start of `unread`, which must not be empty. The events of a batch are
-/// all of one day.
+/// all of one day. Also returns the events on which the search can't decide.
 async fn read(
     db: &Connection,
     filter: &EventFilter,
     recipients: &[Recipient],
     source: &str,
     unread: &[RangeInclusive<i64>],
-) -> Result<Scan, Error> {
+) -> Result<(Scan, Unjudged), Error> {
     let sequences = unread.iter().cloned().collect();
     let filter = EventFilter {
         sequences: Some(HashMap::from([(source.to_owned(), sequences)])),
@@ -518,7 +529,7 @@ async fn read(
     // Parsing large bodies takes a while, which must not delay other requests.
     let recipients = recipients.to_vec();
     let task = tokio::task::spawn_blocking(move || examine(&recipients, &hits, last));
-    task.await.map_err(|_| Error::Internal)
+    Ok((task.await.map_err(|_| Error::Internal)?, page.unjudged))
 }
 
 /// Applies the recipients' filters and ordering keys. If time runs out, the batch ends early,

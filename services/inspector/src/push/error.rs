@@ -27,6 +27,9 @@ impl From<OperatorError> for Error {
             OperatorError::Invalid { errors } => errors.into(),
             OperatorError::Forbidden(reason) => Error::Forbidden(reason),
             OperatorError::NameTaken => Error::conflict(ErrorCode::NameTaken, message),
+            OperatorError::LosesEvents(_) | OperatorError::BacklogTooLong => {
+                Error::conflict(ErrorCode::EventsUndelivered, message)
+            }
             OperatorError::NotCancellable { .. } => {
                 Error::conflict(ErrorCode::DeliveryNotCancellable, message)
             }

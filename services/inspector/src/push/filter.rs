@@ -14,6 +14,7 @@ use hooks_inspector_api::push::{ExampleEvent, ExcludedBy, FilterPreview, Subscri
 use hooks_inspector_api::quantity::counted;
 use hooks_postgres::Connection;
 use hooks_server::body_memory;
+use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use time::{Date, OffsetDateTime};
@@ -187,12 +188,6 @@ pub struct FilterDryRun {
     pub rows: Vec<PreviewRow>,
     /// When the oldest of the events was received.
     pub oldest_at: Option<OffsetDateTime>,
-    /// How many events are excluded only because they lack a field that the filter negates.
-    lacking_field: i64,
-    /// Whether rewriting the filter's `!=` with `$not` would exclude an event that matches now.
-    /// That happens if the negated field is in a list, and only some of the elements have the
-    /// value.
-    loses_with_not: bool,
 }
 
 /// Applies a filter to the newest events of a source.
@@ -204,18 +199,10 @@ pub(crate) async fn try_filter(
 ) -> Result<FilterDryRun, Error> {
     let schemes = context.state.schemes.clone();
     let applied = filter.clone();
-    let lenient = filter.allowing_missing_fields();
     let recent = RecentEvents::new(encoding_advice(&schemes, source));
     let visit = move |(dry_run, recent): &mut (FilterDryRun, RecentEvents), event: Event| {
         let document = Document::event(&filter_input(&event));
         let is_match = count_event(&mut dry_run.preview, &applied, &event, &document);
-        if let Some(lenient) = &lenient {
-            match (is_match, lenient.decide(&document).is_match()) {
-                (false, true) => dry_run.lacking_field += 1,
-                (true, false) => dry_run.loses_with_not = true,
-                _ => {}
-            }
-        }
         if is_match && dry_run.rows.len() < MAX_ROWS {
             dry_run.rows.push(PreviewRow::of(&schemes, &event));
         }
@@ -258,22 +245,7 @@ fn hint(filter: &Filter, dry_run: &FilterDryRun, recent: &RecentEvents) -> Optio
     } else {
         filter.hints(recent)
     };
-    let mut texts: Vec<String> = hints.into_iter().map(|hint| hint.text).collect();
-
-    if dry_run.lacking_field > 0
-        && let Some(lenient) = filter.allowing_missing_fields()
-    {
-        let replacement = if dry_run.loses_with_not {
-            format!(r#"{{"$or":[{filter},{lenient}]}}"#)
-        } else {
-            lenient.to_string()
-        };
-        texts.push(format!(
-            "`!=` matches only events that have the field, so the filter also leaves out {} \
-             without it. To keep those, use this filter instead: `{replacement}`",
-            counted(dry_run.lacking_field, "event")
-        ));
-    }
+    let texts: Vec<String> = hints.into_iter().map(|hint| hint.text).collect();
     (!texts.is_empty()).then(|| texts.join(" "))
 }
 
@@ -340,4 +312,63 @@ pub(crate) async fn without_match(
         filters,
     };
     fold_newest(context, source, DEFAULT_EVENTS, start, visit).await
+}
+
+/// A stored filter that is replaced with the short form from which it was once translated.
+#[derive(Debug)]
+pub(crate) struct NewMeaning {
+    /// The number that the caller has given it.
+    pub index: usize,
+    earlier: Filter,
+    current: Filter,
+    checked: i64,
+    different: i64,
+}
+
+impl NewMeaning {
+    /// None unless `stored` is what the text `new` meant before 2.2.0.
+    pub fn of(index: usize, stored: Option<&Value>, new: Option<&Value>) -> Option<Self> {
+        let text = new?.as_str()?;
+        let earlier = Filter::earlier_meaning(text)?;
+
+        // The database changes the order of members.
+        let as_value = |filter: &Filter| serde_json::from_str::<Value>(filter.as_str()).ok();
+        let is_stored = as_value(&Filter::try_from(stored?).ok()?) == as_value(&earlier);
+        is_stored.then_some(Self {
+            index,
+            earlier,
+            current: Filter::read(text).ok()?,
+            checked: 0,
+            different: 0,
+        })
+    }
+
+    /// Compares both meanings of each filter on the newest [`DEFAULT_EVENTS`].
+    pub async fn compare(
+        context: &RequestContext,
+        source: &str,
+        all: Vec<Self>,
+    ) -> Result<Vec<Self>, Error> {
+        let visit = |all: &mut Vec<Self>, event: Event| {
+            let document = Document::event(&filter_input(&event));
+            for one in all {
+                one.checked += 1;
+                one.different +=
+                    i64::from(one.earlier.matches(&document) != one.current.matches(&document));
+            }
+            ControlFlow::Continue(())
+        };
+        fold_newest(context, source, DEFAULT_EVENTS, all, visit).await
+    }
+
+    pub fn warning(&self) -> String {
+        format!(
+            "`{}` has had another meaning since 2.2.0, and the two differ on {} of the last {}. To \
+             keep the old one, write `{}`",
+            self.current.as_written(),
+            self.different,
+            counted(self.checked, "event"),
+            self.earlier
+        )
+    }
 }

@@ -222,6 +222,7 @@ async fn page_of_events(
         items: rows,
         next: (next.as_ref()).map(|position| paging::link(context, &cursor_key(position))),
         searched_to: next.map(|position| Timestamp(position.at)),
+        unreadable: listing.scope.unjudged(),
         deleted_before: listing.scope.deleted_before().await?,
     };
     Ok(Response::json(200, &ReportBody::Events(page)))

@@ -15,9 +15,11 @@ use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::state::AppState;
 use hooks_core::Timestamp;
+use hooks_core::api::Unjudged;
 use hooks_inspector_domain::books::{self, Entry, Subscriptions};
 use hooks_postgres::PooledConnection;
 use hooks_subscribe_api::Order;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
 /// The most events in a batch.
@@ -35,6 +37,8 @@ pub struct Scope {
     filter: EventFilter,
     /// Has every selected source, even one without subscriptions.
     subscriptions: Subscriptions,
+    /// The events so far on which the search couldn't decide.
+    unjudged: Mutex<Unjudged>,
 }
 
 /// Events, each with the entries of its source's subscriptions.
@@ -104,11 +108,16 @@ impl Scope {
             visible: VisibleSources::Only(subscriptions.keys().cloned().collect()),
             filter,
             subscriptions,
+            unjudged: Mutex::default(),
         })
     }
 
     fn sources(&self) -> impl Iterator<Item = &String> {
         self.subscriptions.keys()
+    }
+
+    fn unjudged(&self) -> Unjudged {
+        self.unjudged.lock().clone()
     }
 
     fn subscriptions_of(&self, source: &str) -> &[SubscriptionChoice] {
@@ -139,7 +148,9 @@ impl Scope {
             limit,
             ..self.filter.clone()
         };
-        list(&*self.connection().await?, &self.visible, &filter).await
+        let page = list(&*self.connection().await?, &self.visible, &filter).await?;
+        self.unjudged.lock().extend(page.unjudged.clone());
+        Ok(page)
     }
 
     /// The sources whose retention has cut into the period, each with the time before which its

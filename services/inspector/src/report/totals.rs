@@ -117,6 +117,7 @@ impl Count {
             zone: groups.zone.name(),
             by: groups.by,
             is_truncated: groups.is_truncated,
+            unreadable: scope.unjudged(),
         })
     }
 }

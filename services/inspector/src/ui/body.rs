@@ -95,11 +95,11 @@ impl DisplayedBody {
             fields: None,
             decoded: None,
             decompressed_bytes: decompressed.map(Bytes::len),
-            text: String::from_utf8(text.to_vec()).ok(),
+            text: (text.as_ref()).and_then(|text| String::from_utf8(text.to_vec()).ok()),
             stored: Some(stored.clone()),
         };
 
-        if let Some(masked) = locations.masked_body(headers, &text) {
+        if let Some(masked) = locations.masked_body(headers, text.as_ref().unwrap_or(plain)) {
             body.text = Some(String::from_utf8_lossy(&masked).into_owned());
             body.stored = None;
         }

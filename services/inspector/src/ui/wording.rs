@@ -110,6 +110,19 @@ pub fn short_time(at: OffsetDateTime) -> Html {
     }
 }
 
+/// The end of a period. It always names its day, so that a label can't hide a change of day.
+pub fn dated_time(at: OffsetDateTime) -> Html {
+    let format = format_description!(
+        "[day padding:none] [month repr:short] [year] [hour]:[minute]:[second] UTC"
+    );
+
+    html! {
+        time datetime=(Timestamp(at)) title={ (to_the_second(at)) " UTC" } data-local="dated" {
+            (at.format(format).unwrap_or_default())
+        }
+    }
+}
+
 /// The exact time, and how long ago it is.
 pub fn date_and_age(at: impl Into<OffsetDateTime>) -> Html {
     let at = at.into();

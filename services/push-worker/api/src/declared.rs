@@ -124,11 +124,18 @@ fn check_keys(entry: &Value) -> Validation<Members> {
     };
 
     let keys = valid_keys();
-    let errors: Vec<_> = members
+    let mut errors: Vec<_> = members
         .keys()
         .filter(|name| !keys.contains(name))
         .map(|name| unknown_key_error(name, &keys))
         .collect();
+
+    // This is what remains if the conditions are indented wrongly, or commented out.
+    if members.get("where") == Some(&Value::Null) {
+        let message =
+            "has no value; write a filter such as `type=push`, or remove the key for all events";
+        errors.push(FieldError::new("where", message));
+    }
 
     if errors.is_empty() {
         Ok(members.clone())

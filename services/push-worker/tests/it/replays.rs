@@ -358,10 +358,16 @@ async fn operators_can_manage_a_subscription() {
     );
 
     let patch = serde_json::from_value(json!({"max_in_flight": 3, "rate": 2.0})).expect("a patch");
-    let changed = subscriptions::update(&operator, &settings_context(), &id, &patch)
-        .await
-        .expect("updated")
-        .subscription;
+    let changed = subscriptions::update(
+        &operator,
+        &settings_context(),
+        &id,
+        &patch,
+        subscriptions::OnLoss::Accept,
+    )
+    .await
+    .expect("updated")
+    .subscription;
     assert_eq!(changed.settings.max_in_flight, 3);
     assert_eq!(changed.settings.rate, Some(2.0));
 

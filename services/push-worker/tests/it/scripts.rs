@@ -127,6 +127,7 @@ async fn failing_script_sends_nothing_and_the_retry_uses_the_current_script() {
         &settings_context(),
         &subscription,
         &patch,
+        subscriptions::OnLoss::Accept,
     )
     .await
     .expect("saved");

@@ -413,9 +413,15 @@ async fn concurrent_attempts_share_one_token_until_an_edit() {
     let change = json!({"oauth2": settings});
     let operator = rig.operator().await;
     let change = change.as_object().expect("an object");
-    subscriptions::update(&operator, &settings_context(), &id, change)
-        .await
-        .expect("updated");
+    subscriptions::update(
+        &operator,
+        &settings_context(),
+        &id,
+        change,
+        subscriptions::OnLoss::Accept,
+    )
+    .await
+    .expect("updated");
     rig.events(1).await;
     assert_eq!(
         authorization(&receiver.wait_for(51, TIMEOUT).await[50]),

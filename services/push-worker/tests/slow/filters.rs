@@ -382,6 +382,7 @@ async fn at_most_a_thousand_deliveries_wait_for_their_first_attempt() {
         &settings_context(),
         &id,
         &serde_json::from_value(json!({"max_in_flight": 100})).expect("settings"),
+        subscriptions::OnLoss::Accept,
     )
     .await
     .expect("changed");

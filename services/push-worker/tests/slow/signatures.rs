@@ -110,9 +110,15 @@ async fn every_secret_signs_for_as_long_as_its_rotation_promised() {
     rig.db.wait_for(has_oldest, "true").await;
 
     let patch = serde_json::from_value(serde_json::json!({"signing": "stripe"})).expect("a patch");
-    subscriptions::update(&operator, &settings_context(), &id, &patch)
-        .await
-        .expect("changed");
+    subscriptions::update(
+        &operator,
+        &settings_context(),
+        &id,
+        &patch,
+        subscriptions::OnLoss::Accept,
+    )
+    .await
+    .expect("changed");
     signed_with(2, &[C, B, A]).await;
 
     // The worker has cached the secrets, and nothing but time tells it that one has ended.

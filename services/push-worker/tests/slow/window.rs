@@ -226,9 +226,15 @@ async fn retry_after_pauses_the_subscription_until_its_url_changes() {
         rig.count("processing").await == 0
     })
     .await;
-    subscriptions::update(&rig.operator().await, &settings_context(), &id, &moved)
-        .await
-        .expect("changed");
+    subscriptions::update(
+        &rig.operator().await,
+        &settings_context(),
+        &id,
+        &moved,
+        subscriptions::OnLoss::Accept,
+    )
+    .await
+    .expect("changed");
     until(TIMEOUT, "all events", async || {
         rig.count("delivered").await == 100
     })

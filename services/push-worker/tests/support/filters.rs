@@ -21,6 +21,7 @@ pub async fn set_filter(rig: &Rig, subscription: &SubscriptionId, filter: Value)
         &settings_context(),
         subscription,
         &changes,
+        subscriptions::OnLoss::Accept,
     )
     .await
     .expect("changed");

@@ -63,9 +63,15 @@ impl KeyedSubscription {
 
     pub async fn change(&self, settings: Value) {
         let changes = serde_json::from_value(settings).expect("settings");
-        subscriptions::update(&self.operator, &settings_context(), &self.id, &changes)
-            .await
-            .expect("changed");
+        subscriptions::update(
+            &self.operator,
+            &settings_context(),
+            &self.id,
+            &changes,
+            subscriptions::OnLoss::Accept,
+        )
+        .await
+        .expect("changed");
     }
 
     pub async fn erase(&self, sequence: i64) {

@@ -19,6 +19,8 @@ use std::net::IpAddr;
 
 /// The media type of JSON lines.
 pub const MEDIA_TYPE: &str = "application/x-ndjson";
+/// The header that names the events which a page leaves out, because a condition cannot read them.
+pub const UNREADABLE_HEADER: &str = "x-hooks-unreadable";
 /// How every line starts.
 pub const LINE_START: &[u8] = b"{\"source\":\"";
 

@@ -129,7 +129,7 @@ impl FilterMatches {
                 .filter(|shared_filter| shared_filter.filter.matches(&document))
                 .map(|shared_filter| shared_filter.number)
                 .collect();
-            if document.has_broken_body() {
+            if document.unreadable().is_some() {
                 metrics.broken_bodies.inc();
             }
 

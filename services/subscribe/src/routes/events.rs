@@ -12,7 +12,7 @@ use actix_web::http::header;
 use actix_web::web::Json;
 use bytes::Bytes;
 use hooks_core::Timestamp;
-use hooks_core::api::{Page, SearchPage};
+use hooks_core::api::{Page, SearchPage, Unjudged};
 use hooks_core::db::duplicates;
 use hooks_core::event::Duplicates;
 use hooks_core::timing::day::Day;
@@ -57,8 +57,9 @@ pub(super) async fn list(
     let next = page
         .next_cursor
         .map(|sequence| next_link(context.source(), "events", &query, sequence));
+    let unreadable = page.unjudged;
     let items = page
-        .events
+        .items
         .into_iter()
         .map(|listed| summary(listed, &locations))
         .collect();
@@ -70,6 +71,7 @@ pub(super) async fn list(
             page,
             hints,
             searched_to: None,
+            unreadable,
         },
     )
 }
@@ -108,7 +110,19 @@ pub(super) async fn export(
         let next = next_link(context.source(), "export", &query, sequence);
         response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
     }
-    Ok(response.body(download(length, chunks)))
+    let response = response.body(download(length, chunks));
+    Ok(naming_unjudged(response, &page.unjudged))
+}
+
+/// Adds the header that names the events which a page leaves out, because they can't be judged.
+fn naming_unjudged(mut response: HttpResponse, unjudged: &Unjudged) -> HttpResponse {
+    if !unjudged.is_empty()
+        && let Ok(names) = unjudged.names().join(", ").try_into()
+    {
+        let name = header::HeaderName::from_static(export::UNREADABLE_HEADER);
+        response.headers_mut().insert(name, names);
+    }
+    response
 }
 
 /// Lists one page of events with their content, as the stream has them.
@@ -139,7 +153,8 @@ pub(super) async fn messages(
         items: page.items.iter().map(frame::to_api_event).collect(),
         next: next.map(|sequence| next_link(context.source(), "messages", &query, sequence)),
     };
-    large_json(&context, &token, &messages)
+    let response = large_json(&context, &token, &messages)?;
+    Ok(naming_unjudged(response, &page.unjudged))
 }
 
 /// Reads a page of events with their content as soon as there is memory for it. It holds no database

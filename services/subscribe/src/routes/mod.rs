@@ -95,7 +95,8 @@ pub fn table() -> [Route; 8] {
                 "exportEvents",
                 "Export stored events as JSON lines, oldest first",
                 "Each line has the headers and the exact body of an event. A response has one \
-                 page, which can be empty. The header `Link` names the next one.",
+                 page, which can be empty. The header `Link` names the next one, and \
+                 `X-Hooks-Unreadable` up to 20 events whose body a condition cannot read.",
             ),
         Route::with_query("/subscribe/{source}/messages", events::messages)
             .filters()
@@ -104,7 +105,8 @@ pub fn table() -> [Route; 8] {
                 "listMessages",
                 "List stored events with their content, oldest first",
                 "Each event has the same members as its message in the stream. A page can be \
-                 empty and still have a `next`.",
+                 empty and still have a `next`. The header `X-Hooks-Unreadable` names up to 20 \
+                 events whose body a condition cannot read.",
             ),
         Route::new("/subscribe/{source}/events/{sequence}", events::show)
             .json::<EventDetail<'_>>()

@@ -2,5 +2,7 @@
 
 mod page;
 pub mod text;
+mod unjudged;
 
 pub use page::{MAX_PAGE_SIZE, Page, SearchHint, SearchPage};
+pub use unjudged::Unjudged;

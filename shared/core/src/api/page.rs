@@ -1,5 +1,6 @@
 //! Pagination. Both subscribe's and the inspector's API return lists in this form.
 
+use super::Unjudged;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use utoipa::openapi::schema::{
@@ -88,6 +89,9 @@ pub struct SearchPage<T> {
     /// The time up to which the inspector's search has looked, if there is a next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub searched_to: Option<crate::Timestamp>,
+    /// The events that the page leaves out, because a condition cannot read their body.
+    #[serde(default, skip_serializing_if = "Unjudged::is_empty")]
+    pub unreadable: Unjudged,
 }
 
 impl<T: ToSchema> PartialSchema for SearchPage<T> {
@@ -107,6 +111,7 @@ impl<T: ToSchema> PartialSchema for SearchPage<T> {
 
         page_schema::<T>()
             .property("hints", hints)
+            .property("unreadable", Unjudged::schema())
             .property("searched_to", searched_to)
             .into()
     }

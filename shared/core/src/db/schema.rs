@@ -3,7 +3,7 @@
 use hooks_postgres::{Connection, query};
 
 /// The newest migration that this build knows.
-pub const SCHEMA_VERSION: i32 = 118;
+pub const SCHEMA_VERSION: i32 = 119;
 
 /// The version of the protocol with which this build's push-workers claim deliveries (invariant
 /// "outdated workers do nothing" in services/push-worker/README.md).

@@ -5,6 +5,7 @@ pub mod delivery;
 mod duplicates;
 pub mod hops;
 pub mod ids;
+pub mod search;
 
 pub use duplicates::Duplicates;
 

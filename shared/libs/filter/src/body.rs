@@ -2,16 +2,13 @@
 
 use crate::json::Json;
 use bytes::Bytes;
-use encoding_rs::Encoding;
-use futures_util::{FutureExt as _, stream};
-use ruzstd::decoding::StreamingDecoder;
-use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+use hooks_decode::fields::{self, Field};
+use hooks_decode::form::MAX_FIELDS;
+use hooks_decode::{Charset, compression};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
-use std::io::Read;
 
 /// The maximum size of a body after decompression. A compressed body can grow a thousandfold and
 /// more.
@@ -19,13 +16,9 @@ const MAX_DECOMPRESSED_BYTES: usize = 32 << 20;
 /// The maximum number of content encodings on one body. Real senders compress only once, and each
 /// further layer costs another pass over the body.
 const MAX_ENCODINGS: usize = 2;
-/// The maximum number of fields in a form. A parsed field needs much more memory than its text.
-const MAX_FIELDS: usize = 10_000;
 const URL_ENCODED_FORM: &str = "application/x-www-form-urlencoded";
 /// The field of a form in which GitHub and Slack send JSON.
 const JSON_FIELD: &str = "payload";
-/// The size of the Brotli decoder's input buffer, as in that crate's examples.
-const BROTLI_BUFFER_BYTES: usize = 4096;
 
 /// Why filters cannot see a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -39,6 +32,9 @@ pub enum UnreadableBody {
     /// The content type names a form, but the body does not parse or has more than 10,000 fields.
     #[error("it is not a valid form, or has more than {MAX_FIELDS} fields")]
     BrokenForm,
+    /// The text, or a field of a form, has bytes that its character set doesn't allow.
+    #[error("it is not valid in its declared character set, or in UTF-8 if it declares none")]
+    BrokenText,
     /// The encoding is unknown, or there are more than two.
     #[error("its Content-Encoding is not gzip, deflate, br or zstd")]
     OtherEncoding,
@@ -50,11 +46,13 @@ pub enum UnreadableBody {
     TooLarge,
 }
 
-impl UnreadableBody {
-    /// Whether the body is malformed or exceeds a limit. A body in a format that filters don't read,
-    /// such as XML, is not broken.
-    pub fn is_broken(self) -> bool {
-        self != Self::OtherType
+impl From<compression::Error> for UnreadableBody {
+    fn from(error: compression::Error) -> Self {
+        match error {
+            compression::Error::Unknown => Self::OtherEncoding,
+            compression::Error::Broken => Self::BrokenEncoding,
+            compression::Error::TooLarge => Self::TooLarge,
+        }
     }
 }
 
@@ -121,6 +119,18 @@ impl BodyFormat {
         self.decompress_up_to(body, MAX_DECOMPRESSED_BYTES)
     }
 
+    /// Like [`Self::decompress`], but also removes gzip that no header names, as some senders need.
+    ///
+    /// # Errors
+    /// As [`Self::decompress`].
+    pub fn decompress_undeclared(&self, body: &Bytes) -> Result<Bytes, UnreadableBody> {
+        let body = self.decompress(body)?;
+        if !body.starts_with(&compression::GZIP_MAGIC) {
+            return Ok(body);
+        }
+        Ok(compression::decompress("gzip", &body, MAX_DECOMPRESSED_BYTES)?.into())
+    }
+
     /// Like [`Self::decompress`], but with the caller's own size limit.
     ///
     /// # Errors
@@ -134,12 +144,12 @@ impl BodyFormat {
             return Err(UnreadableBody::OtherEncoding);
         }
 
-        let decompressed = self
+        let decompressed: Result<Bytes, UnreadableBody> = self
             .encodings
             .iter()
             .rev()
             .try_fold(body.clone(), |body, name| {
-                decompress(name, &body, max_bytes)
+                Ok(compression::decompress(name, &body, max_bytes)?.into())
             });
 
         match decompressed {
@@ -154,36 +164,31 @@ impl BodyFormat {
         }
     }
 
-    /// Converts a decompressed body to UTF-8.
-    pub fn text(&self, body: &Bytes) -> Bytes {
-        // A byte order mark overrides the header. Some .NET programs start with one.
-        let (charset, bom_length) = Encoding::for_bom(body).unwrap_or((self.charset(), 0));
-        let body = body.slice(bom_length..);
+    /// Converts a decompressed body to UTF-8. None if it is not valid in its character set.
+    pub fn text(&self, body: &Bytes) -> Option<Bytes> {
+        let declared =
+            Charset::of_content_type(&self.content_type).or_else(|| Charset::of_xml(body));
 
-        // Valid UTF-8 wins over the declared charset, because Java's clients declare ISO-8859-1
-        // whatever they send.
-        let is_valid_utf8 = charset.is_ascii_compatible() && std::str::from_utf8(&body).is_ok();
-        if is_valid_utf8 || charset == encoding_rs::UTF_8 {
-            return body;
-        }
-
-        let (text, _had_errors) = charset.decode_without_bom_handling(&body);
-        text.into_owned().into()
+        Some(match declared.unwrap_or(Charset::UTF_8).decode(body)? {
+            Cow::Borrowed(text) => body.slice_ref(text.as_bytes()),
+            Cow::Owned(text) => text.into(),
+        })
     }
 
-    /// The declared character set, or UTF-8 if it is missing or unknown.
-    fn charset(&self) -> &'static Encoding {
-        let mut parameters = self
-            .content_type
-            .split(';')
-            .filter_map(|parameter| parameter.split_once('='));
-        let charset = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
-        let Some((_, label)) = charset else {
-            return encoding_rs::UTF_8;
-        };
+    /// The fields of a decompressed form. None for another content type, or a broken form.
+    pub fn fields<'b>(&self, body: &'b Bytes) -> Option<Vec<Field<'b>>> {
+        if self.is_multipart() {
+            return fields::multipart(&self.content_type, body);
+        }
+        if !self.is_form() {
+            return None;
+        }
 
-        let label = label.trim().trim_matches('"');
-        Encoding::for_label(label.as_bytes()).unwrap_or(encoding_rs::UTF_8)
+        // The form may declare a character set itself, so only one whose syntax is no ASCII, as in
+        // UTF-16, is converted first.
+        let needs_conversion = body.contains(&0) || body.starts_with("\u{feff}".as_bytes());
+        let converted = needs_conversion.then(|| self.text(body)).flatten();
+        fields::url_encoded(&self.content_type, converted.as_ref().unwrap_or(body))
     }
 
     /// Whether the body is a multipart form, which can hold files.
@@ -243,17 +248,16 @@ impl BodyFormat {
     /// The body has another format, or is broken.
     pub fn read(&self, body: &Bytes) -> Result<Option<BodyContent>, UnreadableBody> {
         if self.is_multipart() {
-            let fields = self.multipart(body).ok_or(UnreadableBody::BrokenForm)?;
-            return Ok(Some(BodyContent::Form(fields)));
+            return self.form(body).map(Some);
         }
-
-        let media_type = self.media_type();
-        let text = self.text(body);
         if body.trim_ascii().is_empty() {
             return Ok(None);
         }
 
+        let media_type = self.media_type();
+        let text = self.text(body).ok_or(UnreadableBody::BrokenText);
         if is_json_lines(&media_type) {
+            let text = text?;
             let lines = serde_json::Deserializer::from_slice(&text).into_iter::<&RawValue>();
             let items = lines.collect::<Result<Vec<_>, _>>().ok();
             return items
@@ -263,82 +267,35 @@ impl BodyFormat {
         }
 
         // Try JSON first, because curl labels a JSON body as a form unless it is told otherwise.
-        let first_byte = text.trim_ascii_start().first();
+        let first_byte = text.as_ref().unwrap_or(body).trim_ascii_start().first();
         let claims_json = media_type.contains("json") || matches!(first_byte, Some(b'{' | b'['));
-        if claims_json && let Ok(json) = Json::parse(text.clone()) {
-            return Ok(Some(BodyContent::Json(json)));
-        }
-
-        if media_type == URL_ENCODED_FORM {
-            let fields = self.form(&text).ok_or(UnreadableBody::BrokenForm)?;
-            return Ok(Some(BodyContent::Form(fields)));
-        }
-
-        if claims_json {
-            return Err(UnreadableBody::BrokenJson);
-        }
-        Err(UnreadableBody::OtherType)
-    }
-
-    /// Parses a URL-encoded form. None if it has too many fields.
-    fn form(&self, text: &[u8]) -> Option<Vec<(String, String)>> {
-        let pairs = text
-            .split(|byte| *byte == b'&')
-            .filter(|pair| !pair.is_empty());
-
-        let mut fields = Vec::new();
-        for (number, pair) in pairs.enumerate() {
-            if number == MAX_FIELDS {
-                return None;
-            }
-
-            let mut parts = pair.splitn(2, |byte| *byte == b'=');
-            let name = self.decode_form_text(parts.next().unwrap_or_default());
-            let value = self.decode_form_text(parts.next().unwrap_or_default());
-            fields.push((name, value));
-        }
-        Some(fields)
-    }
-
-    /// Parses a multipart form. For a file, the field's value is the file's name.
-    fn multipart(&self, body: &Bytes) -> Option<Vec<(String, String)>> {
-        let boundary = multer::parse_boundary(&self.content_type).ok()?;
-        let mut parts =
-            multer::Multipart::new(stream::iter([Ok::<_, Infallible>(body.clone())]), boundary);
-
-        let read = async {
-            let mut fields = Vec::new();
-            for _ in 0..=MAX_FIELDS {
-                let Some(part) = parts.next_field().await.ok()? else {
-                    return Some(fields);
-                };
-
-                let name = part.name().unwrap_or_default().to_owned();
-                let value = match part.file_name() {
-                    Some(file) => file.to_owned(),
-                    None => part.text().await.ok()?,
-                };
-                fields.push((name, value));
-            }
-            None
+        let json = if claims_json {
+            text.and_then(|text| Json::parse(text).map_err(|_| UnreadableBody::BrokenJson))
+        } else {
+            Err(UnreadableBody::OtherType)
         };
 
-        // The body is in memory, so the future completes without waiting.
-        read.now_or_never()?
+        if json.is_err() && media_type == URL_ENCODED_FORM {
+            return self.form(body).map(Some);
+        }
+        Ok(Some(BodyContent::Json(json?)))
     }
 
-    /// Decodes a name or a value of a URL-encoded form. Tries UTF-8 before the declared charset.
-    fn decode_form_text(&self, encoded: &[u8]) -> String {
-        let with_spaces: Vec<u8> = encoded
-            .iter()
-            .map(|byte| if *byte == b'+' { b' ' } else { *byte })
-            .collect();
-        let bytes = percent_encoding::percent_decode(&with_spaces).collect();
+    /// Reads a form. For a file, the field's value is the file's name.
+    fn form(&self, body: &Bytes) -> Result<BodyContent, UnreadableBody> {
+        let fields = self.fields(body).ok_or(UnreadableBody::BrokenForm)?;
+        let pairs = fields.iter().map(|field| {
+            let value = match &field.file_name {
+                Some(name) => name.clone(),
+                None => field.text()?.into_owned(),
+            };
+            Some((field.name()?.into_owned(), value))
+        });
 
-        String::from_utf8(bytes).unwrap_or_else(|error| {
-            let (text, _had_errors) = self.charset().decode_without_bom_handling(error.as_bytes());
-            text.into_owned()
-        })
+        let pairs: Option<Vec<_>> = pairs.collect();
+        pairs
+            .map(BodyContent::Form)
+            .ok_or(UnreadableBody::BrokenText)
     }
 }
 
@@ -358,61 +315,6 @@ fn is_json_lines(media_type: &str) -> bool {
     ["ndjson", "jsonl", "jsonlines"]
         .iter()
         .any(|name| media_type.ends_with(name))
-}
-
-fn decompress(encoding: &str, body: &[u8], max_bytes: usize) -> Result<Bytes, UnreadableBody> {
-    let read_all = |decoder: &mut dyn Read| read_up_to(decoder, max_bytes);
-
-    match encoding {
-        "gzip" | "x-gzip" => read_all(&mut flate2::read::MultiGzDecoder::new(body)),
-        // HTTP's `deflate` means the zlib format, but some senders omit the zlib header.
-        "deflate" => match read_all(&mut flate2::read::ZlibDecoder::new(body)) {
-            Err(UnreadableBody::BrokenEncoding) => {
-                read_all(&mut flate2::read::DeflateDecoder::new(body))
-            }
-            result => result,
-        },
-        "br" => read_all(&mut brotli_decompressor::Decompressor::new(
-            body,
-            BROTLI_BUFFER_BYTES,
-        )),
-        "zstd" => read_zstd_frames(body, max_bytes),
-        _ => Err(UnreadableBody::OtherEncoding),
-    }
-}
-
-/// Decompresses all frames of a Zstandard body. The decoder itself stops after one.
-fn read_zstd_frames(mut rest: &[u8], max_bytes: usize) -> Result<Bytes, UnreadableBody> {
-    let mut body = Vec::new();
-    while !rest.is_empty() {
-        match StreamingDecoder::new(&mut rest) {
-            Ok(frame) => body.extend_from_slice(&read_up_to(frame, max_bytes - body.len())?),
-            // A skippable frame holds only metadata.
-            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
-                length,
-                ..
-            })) => {
-                let after_frame = rest.get(length as usize..);
-                rest = after_frame.ok_or(UnreadableBody::BrokenEncoding)?;
-            }
-            Err(_) => return Err(UnreadableBody::BrokenEncoding),
-        }
-    }
-    Ok(body.into())
-}
-
-/// Reads a decoder to its end, but not beyond `max_bytes`.
-fn read_up_to(decoder: impl Read, max_bytes: usize) -> Result<Bytes, UnreadableBody> {
-    let mut body = Vec::new();
-    let length = decoder
-        .take(max_bytes as u64 + 1)
-        .read_to_end(&mut body)
-        .map_err(|_| UnreadableBody::BrokenEncoding)?;
-
-    if length > max_bytes {
-        return Err(UnreadableBody::TooLarge);
-    }
-    Ok(body.into())
 }
 
 /// Values by name. A name that occurs several times has a list of values.

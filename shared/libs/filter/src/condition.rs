@@ -46,7 +46,7 @@ pub enum ValueTest {
     EndsWith(Vec<String>),
 }
 
-/// Whether a condition holds for an event whose body may be broken. The variants are ordered so that
+/// Whether a condition holds for an event whose body may be unreadable. The variants are ordered so that
 /// "and" is the minimum, and "or" is the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Truth {
@@ -87,7 +87,7 @@ impl Condition {
         }
     }
 
-    /// Like [`Self::matches`], but what a broken body hides is unknown instead of missing.
+    /// Like [`Self::matches`], but what an unreadable body hides is unknown instead of missing.
     pub fn truth(&self, value: Value<'_>) -> Truth {
         let truth = |condition: &Self| condition.truth(value);
 
@@ -179,7 +179,7 @@ impl ValueTest {
     pub fn accepts(&self, scalar: &Scalar<'_>) -> bool {
         match (self, scalar) {
             (Self::Equals(Literal::Scalar(operand)), _) => scalar == operand,
-            (Self::Order(accepts, operand), _) => scalar.order(operand).is_some_and(accepts),
+            (Self::Order(accepts, bound), _) => scalar.order(bound).is_some_and(accepts),
             (Self::OneOf(list), _) => list.binary_search(scalar).is_ok(),
             (Self::StringOrArray, Scalar::String(_)) => true,
             (Self::Contains(part), Scalar::String(text)) => contains(text, part.as_bytes()),

@@ -135,42 +135,45 @@ impl Document {
         }
     }
 
-    /// The decompressed body in UTF-8, without parsing it. None if it can't be decompressed, or if
-    /// it may be a form, whose values have a further encoding.
+    /// The decompressed body in UTF-8, without parsing it. None if it can't be decoded, or if it
+    /// may be a form, whose values have a further encoding.
     pub(crate) fn body_text(&self) -> Option<Bytes> {
-        let DocumentContent::Event(root) = &self.0 else {
-            return None;
-        };
-        if root.format.is_form() {
-            return None;
+        let root = self.event_object().filter(|root| !root.format.is_form())?;
+        root.format.text(root.decompressed().as_ref().ok()?)
+    }
+
+    /// The values of a form that are valid in their character set, even if others are not.
+    pub(crate) fn readable_form_values(&self) -> Option<Vec<String>> {
+        let root = self.event_object()?;
+        let fields = root.format.fields(root.decompressed().as_ref().ok()?)?;
+        let texts = fields.iter().filter(|field| field.file_name.is_none());
+        Some(
+            texts
+                .filter_map(|field| Some(field.text()?.into()))
+                .collect(),
+        )
+    }
+
+    fn event_object(&self) -> Option<&EventObject> {
+        match &self.0 {
+            DocumentContent::Event(root) => Some(root),
+            DocumentContent::Json(_) => None,
         }
-        Some(root.format.text(root.decompressed().as_ref().ok()?))
+    }
+
+    /// Whether the event has a body that filters can read. Calling this parses the body.
+    pub fn has_body(&self) -> bool {
+        self.body().is_some()
+    }
+
+    /// Whether conditions on the event's type are undecided, because it may be in a broken body.
+    pub fn has_unknown_type(&self) -> bool {
+        self.root().is_unknown("type")
     }
 
     /// Why the body cannot be read. None if it can, or if no filter has needed it yet.
     pub fn unreadable(&self) -> Option<UnreadableBody> {
-        let DocumentContent::Event(root) = &self.0 else {
-            return None;
-        };
-        root.body.get()?.as_ref().err().copied()
-    }
-
-    /// Whether a filter needed the body, but the body is malformed or exceeds a limit. A body in a
-    /// format that filters don't read, such as XML, doesn't count as broken.
-    pub fn has_broken_body(&self) -> bool {
-        self.unreadable().is_some_and(UnreadableBody::is_broken)
-    }
-
-    /// Parses an event's body now, so that [`Self::unreadable`] knows the result.
-    pub(crate) fn parse_body(&self) {
-        if let DocumentContent::Event(root) = &self.0 {
-            root.parsed();
-        }
-    }
-
-    /// Whether this is an event without a type.
-    pub(crate) fn lacks_type(&self) -> bool {
-        matches!(&self.0, DocumentContent::Event(root) if !root.has_type)
+        self.event_object()?.body.get()?.as_ref().err().copied()
     }
 
     /// The size of the body in bytes, as received or decompressed, whichever is larger. Calling
@@ -226,8 +229,11 @@ impl Document {
             test(Value::Event(event))
         });
 
-        // Also test the list as a whole. It has no single type, so it is tested without one.
-        any_item_passes || test(Value::Event(whole.with_type(None)))
+        // Also test the list as a whole. It has no single type, so it must pass without one. It
+        // must pass with each of them too, or `type!=a` would let the items of that type through.
+        let mut without_and_with = std::iter::once(None).chain(types.into_iter().map(Some));
+        any_item_passes
+            || without_and_with.all(|event_type| test(Value::Event(whole.with_type(event_type))))
     }
 }
 
@@ -409,15 +415,20 @@ impl<'a> Value<'a> {
         .map(Value::Json)
     }
 
-    /// Whether nobody can tell what this member of an event is, because the body is broken. That
-    /// includes a missing type, because it may have been read from the same body.
+    /// Whether nobody can tell what this member of an event is, because the body is unreadable. That
+    /// includes a missing type if the body is broken, because it may have been read from there.
     pub fn is_unknown(self, name: &str) -> bool {
         let Value::Event(EventView { root, .. }) = self else {
             return false;
         };
 
-        let depends_on_body = name == "body" || (name == "type" && !root.has_type);
-        depends_on_body && matches!(root.parsed(), Err(reason) if reason.is_broken())
+        match name {
+            "body" => root.parsed().is_err(),
+            "type" if !root.has_type => {
+                matches!(root.parsed(), Err(reason) if *reason != UnreadableBody::OtherType)
+            }
+            _ => false,
+        }
     }
 
     /// The value and, if it is an array, its elements.

@@ -7,7 +7,7 @@ use crate::document::{Document, Value};
 use crate::error::FilterErrors;
 use crate::json::{Json, Node};
 use crate::shadow::shadowed_field;
-use crate::short::ShortForm;
+use crate::short::{ShortForm, Translation};
 use crate::types;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -40,15 +40,39 @@ impl Filter {
     /// # Errors
     /// As [`Self::parse`]. For the short form, only the first syntax error.
     pub fn read(text: &str) -> Result<Self, FilterErrors> {
+        Self::translate(text, Translation::Current)
+    }
+
+    /// The filter that a text meant before 2.2.0, if it now means another one or is invalid.
+    pub fn earlier_meaning(text: &str) -> Option<Self> {
+        let earlier = Self::translate(text, Translation::Before2_2).ok()?;
+        let is_same = Self::read(text).is_ok_and(|current| current == earlier);
+        (!is_same).then_some(earlier)
+    }
+
+    fn translate(text: &str, translation: Translation) -> Result<Self, FilterErrors> {
         if text.trim_start().starts_with('{') {
             return Self::parse(text);
         }
 
         let search = ShortForm::parse(text)
             .map_err(|error| FilterErrors::single("where", error.to_string()))?;
-        let mut filter = Self::parse(&search.to_json()?)?;
+        let mut filter = Self::parse(&search.translate(translation)?)?;
         filter.short_form = Some(text.into());
         Ok(filter)
+    }
+
+    /// A filter that also matches all events on which this one can't decide, and some others without
+    /// a readable body. None if that would exceed the limits.
+    pub fn or_unreadable(&self) -> Option<Self> {
+        let unreadable = if self.needs_body() {
+            r#"{"body":{"$exist":false}}"#
+        } else if self.needs_type() {
+            r#"{"type":{"$exist":false},"body":{"$exist":false}}"#
+        } else {
+            return Some(self.clone());
+        };
+        Self::parse(&format!(r#"{{"$or":[{self},{unreadable}]}}"#)).ok()
     }
 
     /// Parses a filter for [`Document::json`]. It may use any names and need not be an object.
@@ -69,23 +93,21 @@ impl Filter {
         })
     }
 
-    /// Whether the document meets all conditions. An event whose body is unreadable has no `body`.
-    ///
-    /// This is for readers who may see the event anyway. Subscriptions use [`Self::decide`].
+    /// Whether the document is known to meet all conditions.
     pub fn matches(&self, document: &Document) -> bool {
-        document.any(self.needs_body(), |value| self.condition.matches(value))
+        self.decide(document).is_match()
     }
 
-    /// Like [`Self::matches`], but does not guess if the result depends on a broken body.
+    /// Applies the filter. It does not guess if the result depends on an unreadable body.
     pub fn decide(&self, document: &Document) -> Decision {
-        let is_match = self.matches(document);
+        let is_match = document.any(self.needs_body(), |value| self.condition.matches(value));
 
-        // `matches` has parsed the body if a condition on it counted. A missing type needs a look
-        // at the body too.
-        if document.lacks_type() && self.condition.needs("type") {
-            document.parse_body();
+        // The body has been parsed if a condition on it counted. A missing type needs a look at the
+        // body too.
+        if self.needs_type() {
+            document.has_unknown_type();
         }
-        let Some(reason) = document.unreadable().filter(|reason| reason.is_broken()) else {
+        let Some(reason) = document.unreadable() else {
             return if is_match {
                 Decision::Match
             } else {
@@ -108,8 +130,13 @@ impl Filter {
         self.condition.needs("body")
     }
 
+    /// Whether the filter looks at the type of an event.
+    pub fn needs_type(&self) -> bool {
+        self.condition.needs("type")
+    }
+
     /// Why [`Self::decide`] leaves the document out: the first condition that excludes it, or its
-    /// broken body. None if the filter matches.
+    /// unreadable body. None if the filter matches.
     pub fn explain(&self, document: &Document) -> Option<Exclusion> {
         let decision = self.decide(document);
         if decision.is_match() {
@@ -125,13 +152,6 @@ impl Filter {
         }
 
         let mut exclusion = find_exclusion(json.root(), self.subject, document.root(), "");
-
-        let is_about_body = exclusion.path.split('.').any(|name| name == "body")
-            || exclusion.condition.contains("\"body\"");
-        if is_about_body {
-            exclusion.unreadable = document.unreadable().filter(|reason| !reason.is_broken());
-        }
-
         exclusion.shadowed_field = shadowed_field(&exclusion.path, document);
         Some(exclusion)
     }
@@ -162,11 +182,11 @@ impl Filter {
 /// What a filter makes of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
-    /// The event meets all conditions, whatever a broken body may hide.
+    /// The event meets all conditions, whatever an unreadable body may hide.
     Match,
-    /// The event fails a condition, whatever a broken body may hide.
+    /// The event fails a condition, whatever an unreadable body may hide.
     Excluded,
-    /// The result depends on the body, which is broken.
+    /// The result depends on the body, which cannot be read.
     Unreadable(UnreadableBody),
 }
 
@@ -176,7 +196,18 @@ impl Decision {
         self == Self::Match
     }
 
-    /// Whether the result depends on a broken body.
+    /// What this and another decision make of an event that must meet both.
+    pub fn and(self, other: impl FnOnce() -> Self) -> Self {
+        if self == Self::Excluded {
+            return self;
+        }
+        match other() {
+            Self::Match => self,
+            other => other,
+        }
+    }
+
+    /// Whether the result depends on an unreadable body.
     pub fn is_unreadable(self) -> bool {
         matches!(self, Self::Unreadable(_))
     }
@@ -192,18 +223,13 @@ pub struct Exclusion {
     pub condition: String,
     /// Whether the document has nothing at `path`.
     pub is_missing: bool,
-    /// Why the body cannot be read, if it can't and the condition is about the body.
+    /// Why the body cannot be read, if the event might match otherwise.
     pub unreadable: Option<UnreadableBody>,
     /// The body field that the user may have meant instead, such as `body.method` for `method`.
     pub shadowed_field: Option<String>,
 }
 
 impl Exclusion {
-    /// Whether the event might match, if its body were not broken.
-    pub fn is_undecided(&self) -> bool {
-        self.unreadable.is_some_and(UnreadableBody::is_broken)
-    }
-
     fn new(path: &str, condition: Node<'_>) -> Self {
         Self {
             path: path.to_owned(),

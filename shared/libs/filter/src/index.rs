@@ -17,7 +17,7 @@ pub struct DocumentIndex(Mutex<HashMap<Vec<String>, PathIndex>>);
 #[derive(Debug, Default)]
 struct PathIndex {
     by_value: BTreeMap<Scalar<'static>, Vec<usize>>,
-    /// The documents with more than [`MAX_VALUES`] values at this path, and those whose broken body
+    /// The documents with more than [`MAX_VALUES`] values at this path, and those whose unreadable body
     /// hides the values. They are always candidates.
     unindexed: Vec<usize>,
 }

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod ambiguity;
 mod body;
 mod compile;
 mod condition;
@@ -10,7 +11,6 @@ mod filter;
 mod hints;
 mod index;
 mod json;
-mod negation;
 mod number;
 mod required;
 mod scalar;
@@ -20,6 +20,7 @@ mod shadow;
 mod short;
 mod types;
 
+pub use ambiguity::Ambiguity;
 pub use body::{BodyContent, BodyFormat, UnreadableBody};
 pub use document::{Document, EventParts, NotJson, WalkLimits, split_types};
 pub use error::{FilterError, FilterErrors};
@@ -30,8 +31,7 @@ pub use index::DocumentIndex;
 pub use json::{Json, MAX_PATH_BYTES, Node};
 pub use required::{RequiredContent, RequiredField, Requirement};
 pub use search::{
-    EventSearch, Folding, SearchableEvent, decode_entities, fold_case, is_in_word, is_mark,
-    unspaced_script,
+    EventSearch, Folding, SearchableEvent, fold_case, is_in_word, is_mark, unspaced_script,
 };
 pub use setting::{check_setting, setting};
 pub use short::{FieldTest, Operator, ShortForm, SyntaxError, Term, TermValue, write_value};

@@ -16,6 +16,16 @@ pub struct Number<'a> {
 }
 
 impl<'a> Number<'a> {
+    /// Reads a text that is nothing but a decimal number. Unlike JSON, it may be `+1`, `007` or `.5`.
+    pub fn parse(text: &'a [u8]) -> Option<Self> {
+        // Of what a float's syntax allows, only `inf` and `nan` have no digit.
+        let is_float = str::from_utf8(text).is_ok_and(|text| text.parse::<f64>().is_ok());
+        if !is_float || !text.iter().any(u8::is_ascii_digit) {
+            return None;
+        }
+        Some(Self::read(text.strip_prefix(b"+").unwrap_or(text)))
+    }
+
     /// Reads a valid JSON number.
     pub fn read(text: &'a [u8]) -> Self {
         let sign = if text.starts_with(b"-") { -1 } else { 1 };

@@ -16,9 +16,11 @@ pub enum Scalar<'a> {
 }
 
 impl Scalar<'_> {
-    /// Compares two numbers or two strings. None for any other pair.
-    pub fn order(&self, other: &Scalar<'_>) -> Option<Ordering> {
-        match (self, other) {
+    /// Compares this value with a bound. Against a number, a string counts as the decimal number that
+    /// it holds, as in Shopify's `"1500.00"`. None if they can't be compared.
+    pub fn order(&self, bound: &Scalar<'_>) -> Option<Ordering> {
+        match (self, bound) {
+            (Scalar::String(this), Scalar::Number(other)) => Some(Number::parse(this)?.cmp(other)),
             (Scalar::Number(this), Scalar::Number(other)) => Some(this.cmp(other)),
             (Scalar::String(this), Scalar::String(other)) => Some(this.cmp(other)),
             _ => None,

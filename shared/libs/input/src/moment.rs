@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 use jiff::fmt::strtime::BrokenDownTime;
 use jiff::fmt::temporal::{DateTimeParser, DateTimePrinter};
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use std::time::Duration;
 use time::{OffsetDateTime, UtcOffset};
 
@@ -15,8 +15,22 @@ const EXPECTED: &str = "write how long ago (2h), a date (2026-05-09, yesterday),
     both ('2026-05-09 14:00 UTC') or a Unix time";
 const OUT_OF_RANGE: &str = "must be in the years 1970 to 9999";
 
-const DATES: [&str; 5] = ["%Y-%m-%d", "%b %d, %Y,", "%d %b %Y", "%b %d", "%d %b"];
-const TIMES: [&str; 3] = ["%I:%M %p", "%H:%M:%S%.f", "%H:%M"];
+/// `%B` comes before `%b`, which would read only the start of a month's name.
+const DATES: [&str; 12] = [
+    "%Y-%m-%d",
+    "%Y/%m/%d",
+    "%B %d, %Y",
+    "%b %d, %Y",
+    "%B %d %Y",
+    "%b %d %Y",
+    "%d %B %Y",
+    "%d %b %Y",
+    "%B %d",
+    "%b %d",
+    "%d %B",
+    "%d %b",
+];
+const TIMES: [&str; 5] = ["%I:%M:%S %p", "%I:%M %p", "%I %p", "%H:%M:%S%.f", "%H:%M"];
 const OFFSETS: [&str; 3] = ["%:z", "%z", "%:::z"];
 
 /// The time zone of times that name none.
@@ -76,16 +90,71 @@ pub struct Moment {
     pub at: OffsetDateTime,
     /// Without a day or a year, the next such time, which is still to come.
     upcoming: Option<OffsetDateTime>,
+    form: Form,
+    /// The offset from UTC, if the text names one.
+    offset: Option<Offset>,
+}
+
+/// What the text of a [`Moment`] names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Form {
+    Age,
+    Day,
+    Time(Time),
+    DayAndTime,
 }
 
 impl Moment {
-    /// This moment as the end of a period. At noon, "from 9:00 until 17:00" ends today.
-    pub fn as_end(self, start: Option<OffsetDateTime>) -> OffsetDateTime {
-        match self.upcoming {
-            Some(upcoming) if start.is_some_and(|start| self.at < start) => upcoming,
-            _ => self.at,
+    /// This moment as the end of a period. `zone` is the one in which it was parsed.
+    ///
+    /// After a start with a day, a time of day is the first such time, and the same day again is its
+    /// end. Otherwise, at noon, "from 9:00 until 17:00" ends today.
+    pub fn as_end(self, start: Option<Self>, zone: &Zone) -> OffsetDateTime {
+        let Some(start) = start else { return self.at };
+        let zone = self.offset.map_or_else(|| zone.0.clone(), TimeZone::fixed);
+
+        let end = match (start.form, self.form) {
+            (Form::Day | Form::DayAndTime, Form::Time(time)) => first_after(start.at, time, &zone),
+            (Form::Day, Form::Day) if start.at == self.at => {
+                first_after(start.at, Time::MIN, &zone)
+            }
+            _ => self.upcoming.filter(|_| self.at < start.at),
+        };
+        end.unwrap_or(self.at)
+    }
+}
+
+impl From<OffsetDateTime> for Moment {
+    fn from(at: OffsetDateTime) -> Self {
+        Self {
+            at,
+            upcoming: None,
+            form: Form::DayAndTime,
+            offset: None,
         }
     }
+}
+
+/// The first time after `start` at which the wall clock shows `time`.
+fn first_after(start: OffsetDateTime, time: Time, zone: &TimeZone) -> Option<OffsetDateTime> {
+    let day = day_of(start, zone)?;
+    let candidates = [
+        instant(day, time, zone),
+        instant(day.tomorrow().ok()?, time, zone),
+    ];
+    candidates.into_iter().flatten().find(|at| *at > start)
+}
+
+fn day_of(at: OffsetDateTime, zone: &TimeZone) -> Option<Date> {
+    let at = Timestamp::from_second(at.unix_timestamp()).ok()?;
+    Some(zone.to_datetime(at).date())
+}
+
+/// A time that daylight saving skips or repeats gets the offset from before the change, as it does
+/// in a browser.
+fn instant(day: Date, time: Time, zone: &TimeZone) -> Option<OffsetDateTime> {
+    let at = zone.to_timestamp(day.to_datetime(time)).ok()?;
+    OffsetDateTime::from_unix_timestamp_nanos(at.as_nanosecond()).ok()
 }
 
 /// Parses a point in time.
@@ -95,7 +164,7 @@ impl Moment {
 pub fn parse(text: &str, now: OffsetDateTime, zone: &Zone) -> Result<Moment, FieldError> {
     let text = text.trim().to_lowercase();
     let moment = match relative_or_unix(&text, now) {
-        Some(at) => Moment { at, upcoming: None },
+        Some(moment) => moment,
         None => Calendar::parse(&text, now, &zone.0)
             .ok_or(EXPECTED)?
             .last_before(now)
@@ -114,9 +183,13 @@ pub fn without_ago(text: &str) -> &str {
     text.strip_suffix(" ago").unwrap_or(text)
 }
 
-fn relative_or_unix(text: &str, now: OffsetDateTime) -> Option<OffsetDateTime> {
+fn relative_or_unix(text: &str, now: OffsetDateTime) -> Option<Moment> {
+    let aged = |age| Moment {
+        form: Form::Age,
+        ..Moment::from(now - age)
+    };
     if text == "now" {
-        return Some(now);
+        return Some(aged(Duration::ZERO));
     }
 
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
@@ -131,12 +204,12 @@ fn relative_or_unix(text: &str, now: OffsetDateTime) -> Option<OffsetDateTime> {
             13 => Duration::from_millis(text.parse().ok()?),
             _ => return None,
         };
-        return Some(OffsetDateTime::UNIX_EPOCH + since_epoch);
+        return Some((OffsetDateTime::UNIX_EPOCH + since_epoch).into());
     }
 
     let age = without_ago(text);
     let age = duration::parse(age).or_else(|_| period::parse(age)).ok()?;
-    Some(now - age)
+    Some(aged(age))
 }
 
 /// A time on the wall clock, and the days that it may mean, the latest first.
@@ -144,6 +217,8 @@ struct Calendar {
     days: Vec<Date>,
     time: Time,
     zone: TimeZone,
+    form: Form,
+    offset: Option<Offset>,
 }
 
 impl Calendar {
@@ -157,10 +232,14 @@ impl Calendar {
         let date = days_ago.map_or_else(|| take(&mut rest, &DATES), |_| None);
         rest = rest.trim_start_matches([' ', ',', 't']);
         let time = take(&mut rest, &TIMES);
-        let zone = parse_zone(rest.trim_start(), local)?;
+        let offset = match rest.trim_start() {
+            "" => None,
+            text => Some(parse_offset(text)?),
+        };
+        let zone = offset.map_or_else(|| local.clone(), TimeZone::fixed);
 
-        let today = Timestamp::from_second(now.unix_timestamp()).ok()?;
-        let today = zone.to_datetime(today).date();
+        let has_day = days_ago.is_some() || date.is_some();
+        let today = day_of(now, &zone)?;
         let days = match (days_ago, date) {
             (Some(0), _) => vec![today],
             (Some(_), _) => vec![today.yesterday().ok()?],
@@ -169,28 +248,35 @@ impl Calendar {
             (None, None) => return None,
         };
 
-        let time = time.map_or(Ok(Time::MIN), |time| time.to_time()).ok()?;
-        Some(Self { days, time, zone })
+        let time = time.map(|time| time.to_time()).transpose().ok()?;
+        let form = match time {
+            None => Form::Day,
+            Some(_) if has_day => Form::DayAndTime,
+            Some(time) => Form::Time(time),
+        };
+        Some(Self {
+            days,
+            time: time.unwrap_or(Time::MIN),
+            zone,
+            form,
+            offset,
+        })
     }
 
-    /// Chooses the day. A time that daylight saving skips or repeats gets the offset from before the
-    /// change, as it does in a browser.
+    /// Chooses the day.
     fn last_before(&self, now: OffsetDateTime) -> Option<Moment> {
-        let on = |day: &Date| {
-            let at = self.zone.to_timestamp(day.to_datetime(self.time)).ok()?;
-            OffsetDateTime::from_unix_timestamp_nanos(at.as_nanosecond()).ok()
-        };
+        let on = |day: &Date| instant(*day, self.time, &self.zone);
 
         let latest = on(self.days.first()?)?;
-        Some(match self.days.get(1) {
-            Some(earlier) if latest > now => Moment {
-                at: on(earlier)?,
-                upcoming: Some(latest),
-            },
-            _ => Moment {
-                at: latest,
-                upcoming: None,
-            },
+        let (at, upcoming) = match self.days.get(1) {
+            Some(earlier) if latest > now => (on(earlier)?, Some(latest)),
+            _ => (latest, None),
+        };
+        Some(Moment {
+            at,
+            upcoming,
+            form: self.form,
+            offset: self.offset,
         })
     }
 }
@@ -198,7 +284,6 @@ impl Calendar {
 /// The days that a date may mean. Without a year, that is this year's or last year's.
 fn days_of(date: &BrokenDownTime, today: Date) -> Option<Vec<Date>> {
     let years = match date.year() {
-        Some(year) if year < 1000 => return None,
         Some(year) => year..=year,
         None => today.year() - 1..=today.year(),
     };
@@ -210,23 +295,21 @@ fn days_of(date: &BrokenDownTime, today: Date) -> Option<Vec<Date>> {
     Some(Vec::from_iter(days)).filter(|days| !days.is_empty())
 }
 
-fn parse_zone(mut text: &str, local: &TimeZone) -> Option<TimeZone> {
-    match text {
-        "" => Some(local.clone()),
-        "z" | "utc" | "gmt" => Some(TimeZone::UTC),
-        _ => {
-            let offset = take(&mut text, &OFFSETS)?.offset()?;
-            text.is_empty().then(|| TimeZone::fixed(offset))
-        }
+fn parse_offset(mut text: &str) -> Option<Offset> {
+    if matches!(text, "z" | "utc" | "gmt") {
+        return Some(Offset::UTC);
     }
+    let offset = take(&mut text, &OFFSETS)?.offset()?;
+    text.is_empty().then_some(offset)
 }
 
 /// Removes the start of the text that has the first of these formats.
 fn take(text: &mut &str, formats: &[&str]) -> Option<BrokenDownTime> {
     let (parsed, length) = formats.iter().find_map(|format| {
         let (parsed, length) = BrokenDownTime::parse_prefix(format, *text).ok()?;
-        // In `5 jan 14:00`, the hour is no year.
-        let is_whole = !text.get(length..)?.starts_with(':');
+        // In `5 jan 14:00` and `5 jan 9am`, the hour is no year.
+        let is_whole =
+            !text.get(length..)?.starts_with(':') && parsed.year().is_none_or(|year| year >= 1000);
         is_whole.then_some((parsed, length))
     })?;
     *text = &text[length..];
@@ -252,6 +335,14 @@ mod tests {
             ("17:00", datetime!(2027-01-04 16:00 UTC)),
             ("11:30 UTC", datetime!(2027-01-04 11:30 UTC)),
             ("5:30 PM", datetime!(2027-01-04 16:30 UTC)),
+            ("9am", datetime!(2027-01-05 8:00 UTC)),
+            ("12 AM", datetime!(2027-01-04 23:00 UTC)),
+            ("9:30:15pm UTC", datetime!(2027-01-04 21:30:15 UTC)),
+            ("4 January", datetime!(2027-01-03 23:00 UTC)),
+            ("4 January 9am", datetime!(2027-01-04 8:00 UTC)),
+            ("May 9, 2026", datetime!(2026-05-08 22:00 UTC)),
+            ("December 31 2026 23:00", datetime!(2026-12-31 22:00 UTC)),
+            ("2027/01/04", datetime!(2027-01-03 23:00 UTC)),
             ("now", NOW),
             (" Today ", datetime!(2027-01-04 23:00 UTC)),
             ("today 17:00", datetime!(2027-01-05 16:00 UTC)),
@@ -299,6 +390,9 @@ mod tests {
             "20270105",
             "01/02/2027",
             "01-05-27",
+            "27/01/05",
+            "5 Jan 27",
+            "13pm",
             "2027-02-30",
             "25:00",
             "9:00 CST",
@@ -313,12 +407,33 @@ mod tests {
     }
 
     #[test]
-    fn time_of_day_ends_a_period_after_its_start() {
-        let end = in_berlin("17:00").unwrap();
-        let from = |start| end.as_end(Some(in_berlin(start).unwrap().at));
-
-        assert_eq!(from("9:00"), datetime!(2027-01-05 16:00 UTC));
-        assert_eq!(from("15:00"), datetime!(2027-01-04 16:00 UTC));
-        assert_eq!(end.as_end(None), datetime!(2027-01-04 16:00 UTC));
+    fn end_of_a_period_follows_from_its_start() {
+        let berlin = Zone::named("Europe/Berlin").unwrap();
+        for (start, end, expected) in [
+            ("", "17:00", datetime!(2027-01-04 16:00 UTC)),
+            ("9:00", "17:00", datetime!(2027-01-05 16:00 UTC)),
+            ("15:00", "17:00", datetime!(2027-01-04 16:00 UTC)),
+            ("3d", "17:00", datetime!(2027-01-04 16:00 UTC)),
+            ("2027-01-02 14:00", "15:00", datetime!(2027-01-02 14:00 UTC)),
+            ("2027-01-02 14:00", "14:00", datetime!(2027-01-03 13:00 UTC)),
+            ("2027-01-02 23:00", "1am", datetime!(2027-01-03 0:00 UTC)),
+            ("2027-01-02", "9:00 UTC", datetime!(2027-01-02 9:00 UTC)),
+            ("yesterday", "9:00", datetime!(2027-01-04 8:00 UTC)),
+            ("yesterday", "yesterday", datetime!(2027-01-04 23:00 UTC)),
+            ("2027-01-04", "4 January", datetime!(2027-01-04 23:00 UTC)),
+            // This day has 25 hours.
+            ("2026-10-25", "2026-10-25", datetime!(2026-10-25 23:00 UTC)),
+            ("2027-01-02", "2027-01-03", datetime!(2027-01-02 23:00 UTC)),
+            (
+                "2027-01-02 0:00",
+                "2027-01-02",
+                datetime!(2027-01-01 23:00 UTC),
+            ),
+        ] {
+            let at = in_berlin(end)
+                .unwrap()
+                .as_end(in_berlin(start).ok(), &berlin);
+            assert_eq!(at, expected, "{start} to {end}");
+        }
     }
 }

@@ -2,7 +2,8 @@
 
 use crate::SignError;
 use crate::request::selector::Selector;
-use crate::request::{Header, Request, RequestView, edit, form, media_type, public_url};
+use crate::request::{Header, Request, RequestView, edit, media_type, public_url};
+use hooks_decode::form;
 use time::OffsetDateTime;
 
 const URL_ENCODED: &str = "application/x-www-form-urlencoded";

@@ -47,11 +47,11 @@ async fn event_is_kept_only_if_its_broken_body_would_decide() {
 
     assert_eq!(
         kept(&relay).await,
-        "by-type: 1 2 3 4 5 6 7; large: 1 2 3 4 5 6 7; negated: 1 2 3 4 5 6 7"
+        "by-type: 1 2 3 4 5 6 7; large: 1 2 3 4 5 6 7 8; negated: 1 2 3 4 5 6 7 8"
     );
     assert_eq!(
         by_subscription(&relay, "deliveries").await,
-        "any-post: 1 2 3 4 5 6 7 8; asks-for-them: 1 2 3 4 5 6 7 8; negated: 8"
+        "any-post: 1 2 3 4 5 6 7 8; asks-for-them: 1 2 3 4 5 6 7 8"
     );
 }
 

@@ -2,3 +2,4 @@
 
 mod decoded_bodies;
 mod filters_and_search_agree;
+mod meanings;

@@ -3,6 +3,7 @@
 mod accounts;
 mod archive;
 mod backlog;
+mod filters;
 mod removed_features;
 mod settings;
 mod upgrade;

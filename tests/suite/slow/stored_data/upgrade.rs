@@ -48,9 +48,14 @@ pub struct Upgrade {
 impl Upgrade {
     /// Migrates the dump, and points its subscriptions at the relay's receiver. Starts no service.
     pub async fn migrate(release: &str) -> Self {
+        Self::migrate_edited(release, "").await
+    }
+
+    /// As [`Self::migrate`], after these statements have changed the dump.
+    pub async fn migrate_edited(release: &str, statements: &str) -> Self {
         let dump = Dump::of(release);
         let db = dump.load().await;
-        edit_rows(&db, POSTPONE).await;
+        edit_rows(&db, &format!("{POSTPONE}; {statements}")).await;
 
         let mut lasting_rows = Vec::new();
         for query in LASTING_ROWS {

@@ -97,8 +97,13 @@ impl Inspector {
         &self,
         id: &SubscriptionId,
         change: &SettingsChange,
+        accept_loss: bool,
     ) -> Result<UpdatedSubscription> {
-        let url = self.subscription_url(id, &[]);
+        let query = UpdateSubscriptionQuery {
+            dry_run: false,
+            accept_loss,
+        };
+        let url = self.query_url(&["api", "subscriptions", id.as_str()], &query)?;
         self.patch(url, change, &about(id)).await
     }
 
@@ -108,7 +113,10 @@ impl Inspector {
         id: &SubscriptionId,
         change: &SettingsChange,
     ) -> Result<UpdatedSubscription> {
-        let query = UpdateSubscriptionQuery { dry_run: true };
+        let query = UpdateSubscriptionQuery {
+            dry_run: true,
+            accept_loss: false,
+        };
         let url = self.query_url(&["api", "subscriptions", id.as_str()], &query)?;
         self.patch(url, change, &about(id)).await
     }

@@ -8,7 +8,7 @@ use crate::client::{Endpoint, Rejection, unreachable};
 use crate::error::CommandError;
 use anyhow::Result;
 use bytes::Bytes;
-use hooks_filter::Filter;
+use hooks_filter::{Filter, UnreadableBody};
 use hooks_subscribe_api::forward::{TARGET_HEADER, WANTED_HEADER, WantedReports};
 use hooks_subscribe_api::{Comment, NOTICE_EVENT, Notice, NoticeReason};
 use std::fmt::Display;
@@ -37,6 +37,12 @@ pub enum StreamItem {
     /// The filter left out the events up to the sequence `last`.
     Filtered {
         last: i64,
+    },
+    /// An event that is left out, because the filter cannot read its body.
+    Unjudged {
+        sequence: i64,
+        moves_cursor: bool,
+        reason: UnreadableBody,
     },
     /// The connection was lost, for this reason. It is reported once, and the reader keeps
     /// reconnecting.

@@ -3,6 +3,7 @@
 use super::SleepAwareInstant;
 use bytes::Bytes;
 use hooks_core::{FieldError, Timestamp};
+use hooks_filter::{Document, EventParts};
 use hooks_subscribe_api::{Body, StreamEvent};
 use hooks_verify::mask::MASK;
 use hooks_verify::{Header, Locations};
@@ -48,6 +49,17 @@ pub struct Message {
 }
 
 impl Message {
+    /// The event with this body, as filters see it.
+    pub fn document(&self, body: Bytes) -> Document {
+        Document::event(&EventParts {
+            event_type: self.event_type.as_deref(),
+            method: &self.method,
+            target: self.path.as_bytes(),
+            headers: &self.headers,
+            body,
+        })
+    }
+
     /// Parses the JSON of an event. `id` is the sequence from the stream, if it has one.
     pub fn parse(source: &str, id: Option<i64>, raw: &str) -> Result<Self, FieldError> {
         let event: StreamEvent<'_> =

@@ -3,13 +3,14 @@
 //! While `forward` retries an event, the reader reads ahead, up to a limit. This keeps the
 //! connection alive, and it keeps a later reconnect from skipping the waiting events as stale.
 
+use super::Message;
 use super::connection::{Connected, StreamConnection, StreamItem};
 use crate::client::StoredEvents;
 use crate::client::subscribe::MIN_GAP;
 use crate::client::{Endpoint, range_query};
 use crate::error::{Exit, ExitExt as _};
 use anyhow::Result;
-use hooks_filter::Filter;
+use hooks_filter::{Decision, Filter};
 use hooks_push_api::settings::StartPosition;
 use hooks_subscribe_api::{Comment, ListQuery, MissedEvents};
 use rand::RngExt as _;
@@ -133,6 +134,7 @@ fn spawn(
     let (sender, items) = mpsc::channel(MAX_READ_AHEAD_ITEMS);
     let capacity = Arc::new(Semaphore::new(MAX_READ_AHEAD_BYTES));
     let reader = StreamReader {
+        server_filter: options.filter.as_ref().and_then(Filter::or_unreadable),
         options,
         position,
         has_connected: launch == Launch::Restart,
@@ -151,6 +153,9 @@ fn spawn(
 /// The background task. Its methods return `None` once the queue was dropped.
 struct StreamReader {
     options: ReaderOptions,
+    /// What the server applies. It lets unreadable events through, because the stream wouldn't name
+    /// them. None if there is no filter, or one that is too large for that.
+    server_filter: Option<Filter>,
     position: StartPosition,
     has_connected: bool,
     /// Whether the connection is lost, and the loss has already been reported.
@@ -184,10 +189,11 @@ impl StreamReader {
         let ReaderOptions {
             endpoint,
             source,
-            filter,
             catch_up,
             forward_target,
+            ..
         } = self.options.clone();
+        let filter = self.server_filter.clone();
         let filter = filter.as_ref();
 
         let (connection, newest) = if catch_up == CatchUp::List {
@@ -266,8 +272,55 @@ impl StreamReader {
             {
                 return Some(format!("{error:#}"));
             }
-            self.enqueue(item).await?;
+
+            match item {
+                StreamItem::Message(message) => {
+                    if let Err(error) = self.enqueue_if_selected(message).await? {
+                        return Some(format!("{error:#}"));
+                    }
+                }
+                item => self.enqueue(item).await?,
+            }
         }
+    }
+
+    /// Passes on a message if the filter matches it, or else what the filter makes of it.
+    async fn enqueue_if_selected(&mut self, message: Box<Message>) -> Option<Result<()>> {
+        let (sequence, moves_cursor) = (message.sequence, message.moves_cursor);
+        let item = match self.decide(&message).await {
+            Ok(Decision::Match) => StreamItem::Message(message),
+            Ok(Decision::Unreadable(reason)) => StreamItem::Unjudged {
+                sequence,
+                moves_cursor,
+                reason,
+            },
+            Ok(Decision::Excluded) if moves_cursor => StreamItem::Filtered { last: sequence },
+            Ok(Decision::Excluded) => return Some(Ok(())),
+            Err(error) => return Some(Err(error)),
+        };
+        self.enqueue(item).await.map(Ok)
+    }
+
+    /// Decides what [`Self::server_filter`] has left open.
+    async fn decide(&self, message: &Message) -> Result<Decision> {
+        let options = &self.options;
+        let Some(filter) =
+            (options.filter.as_ref()).filter(|it| Some(*it) != self.server_filter.as_ref())
+        else {
+            return Ok(Decision::Match);
+        };
+
+        let document = match options.endpoint.body(message).await {
+            Ok(body) => message.document(body),
+            // The event was erased or has expired, which whoever needs the body will report.
+            Err(error) if error.is_exit(Exit::NotFound) => return Ok(Decision::Match),
+            Err(error) => return Err(error),
+        };
+        // The server's decision stands, because it may have seen other credentials.
+        if self.server_filter.is_some() && document.has_body() {
+            return Ok(Decision::Match);
+        }
+        Ok(filter.decide(&document))
     }
 
     /// Passes on the stored events after `cursor`, up to `newest`, whatever their age.
@@ -287,7 +340,7 @@ impl StreamReader {
         }
 
         let query = ListQuery {
-            filter: filter.as_ref().map(Filter::to_string),
+            filter: self.server_filter.as_ref().map(Filter::to_string),
             ..range_query(&(cursor + 1..=newest))
         };
         let mut events = StoredEvents::new(&endpoint, &source, &query);
@@ -310,10 +363,12 @@ impl StreamReader {
             previous = Some(message.sequence);
 
             message.moves_cursor = true;
-            self.enqueue(StreamItem::Message(Box::new(message))).await?;
+            if let Err(error) = self.enqueue_if_selected(Box::new(message)).await? {
+                return Some(Err(error));
+            }
         }
 
-        if query.filter.is_some() {
+        if filter.is_some() {
             self.enqueue(StreamItem::Filtered { last: newest }).await?;
         }
         Some(Ok(()))
@@ -347,7 +402,12 @@ impl StreamReader {
                 sequence: Some(sequence),
                 ..
             } => self.move_to(*sequence),
-            StreamItem::Filtered { last } => self.move_to(*last),
+            StreamItem::Filtered { last }
+            | StreamItem::Unjudged {
+                sequence: last,
+                moves_cursor: true,
+                ..
+            } => self.move_to(*last),
             StreamItem::Comment(Comment::Skipped(missed) | Comment::Expired(missed)) => {
                 self.move_to(missed.last);
             }

@@ -13,8 +13,9 @@ use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
 use crate::output::fields::json_line;
-use crate::output::{counted, done, grouped, note, stdout_is_terminal};
+use crate::output::{counted, done, grouped, note, note_unjudged, stdout_is_terminal};
 use anyhow::{Context, Result};
+use hooks_core::api::Unjudged;
 use hooks_inspector_api::erasure::{
     ErasurePlan, ErasureQuery, ErasureResult, EventKey, MAX_EVENTS, NewErasure, PlannedEvent,
 };
@@ -227,7 +228,11 @@ fn query(args: &Args) -> Result<ErasureQuery> {
     }
 
     let containing = read_containing(args.containing.as_deref())?;
-    let q = args.matching.filter.as_ref().map(ToString::to_string);
+    let q = args
+        .matching
+        .filter
+        .as_ref()
+        .map(|filter| filter.as_written().to_owned());
     let PeriodBounds { from, until } = args.period.bounds()?;
     Ok(ErasureQuery {
         events,
@@ -253,10 +258,15 @@ fn summarize(args: &Args, query: &ErasureQuery, plan: &ErasurePlan) {
     match query.containing {
         Some(_) if args.dry_run => summarize_scan(plan, MAX_NAMED, "they stay"),
         Some(_) => summarize_scan(plan, SHOWN_LEFT_OUT, "they stay"),
-        None => note(&format!(
-            "Found {}.",
-            describe_event_count(plan.events.len())
-        )),
+        None => {
+            note(&format!(
+                "Found {}.",
+                describe_event_count(plan.events.len())
+            ));
+            let mut unjudged = Unjudged::default();
+            unjudged.extend(plan.unreadable.iter().map(ToString::to_string));
+            note_unjudged(&unjudged);
+        }
     }
 }
 

@@ -212,7 +212,7 @@ fn body_text(headers: &[Header], body: &Bytes) -> Option<String> {
     let text = if format.is_multipart() && std::str::from_utf8(&plain).is_err() {
         format.json(&plain)?
     } else {
-        format.text(&plain)
+        format.text(&plain)?
     };
     String::from_utf8(text.to_vec()).ok()
 }

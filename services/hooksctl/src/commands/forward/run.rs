@@ -16,7 +16,7 @@ use crate::client::stream::{
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::forwarding::suggestion::FreshSignature;
 use crate::forwarding::{Attempt, AttemptPrinter, AttemptResult, Forwarder, NextStep, RetryRule};
-use crate::output::{Mark, counted, printable};
+use crate::output::{Mark, counted, describe_unjudged, printable};
 use crate::ranges::Ranges;
 use anyhow::Result;
 use bytes::Bytes;
@@ -146,6 +146,17 @@ impl ForwardRun {
                 }
                 StreamItem::Comment(comment) => self.comment(&comment).await,
                 StreamItem::Filtered { last } => self.move_cursor(last + 1, last),
+                StreamItem::Unjudged {
+                    sequence,
+                    moves_cursor,
+                    reason,
+                } => {
+                    let text = describe_unjudged(&self.source, sequence, reason);
+                    self.printer.message(Mark::Warning, &text);
+                    if moves_cursor {
+                        self.move_cursor(sequence + 1, sequence);
+                    }
+                }
                 StreamItem::Lost(why) if self.exit_on_error => {
                     return Err(CommandError::unreachable(why).into());
                 }
@@ -247,7 +258,8 @@ impl ForwardRun {
             .count(&self.source, before_oldest, newest)
             .await;
         Some(format!(
-            "starting with new events; {count} earlier ones: --after 0"
+            "starting with new events; {}: --after 0",
+            counted(count, "earlier one")
         ))
     }
 

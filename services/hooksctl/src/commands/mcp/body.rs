@@ -39,7 +39,8 @@ pub struct Excerpt {
 /// if decoding changes nothing, or if the body cannot be decompressed.
 pub fn decode(format: &BodyFormat, body: &Bytes) -> Option<Bytes> {
     let plain = format.decompress(body).ok()?;
-    let decoded = format.json(&plain).unwrap_or_else(|| format.text(&plain));
+    let decoded = format.json(&plain).or_else(|| format.text(&plain));
+    let decoded = decoded.unwrap_or(plain);
     if decoded == *body {
         None
     } else {

@@ -21,11 +21,13 @@ pub struct EventList<'a> {
     pub search: Option<String>,
     pub before: Option<i64>,
     pub limit: usize,
+    /// Gets the events that are left out, because the search cannot read them.
+    pub unjudged: hooks_core::api::Unjudged,
 }
 
 impl EventList<'_> {
     /// Returns the events, and the value of `before` for the next page if there may be one.
-    pub async fn read(&self, global: &Global) -> Result<(Vec<McpEventSummary>, Option<i64>)> {
+    pub async fn read(&mut self, global: &Global) -> Result<(Vec<McpEventSummary>, Option<i64>)> {
         let deadline = Instant::now() + SEARCH_TIME;
         let mut index = None;
         if self.search.is_some() {
@@ -41,7 +43,7 @@ impl EventList<'_> {
     }
 
     async fn scan(
-        &self,
+        &mut self,
         before: Option<i64>,
         deadline: Instant,
     ) -> Result<(Vec<EventSummary>, Option<i64>)> {
@@ -57,6 +59,7 @@ impl EventList<'_> {
             let mut pages = self.endpoint.event_pages(self.source, &query)?;
             events.extend(pages.next().await?.unwrap_or_default());
             query.before = pages.next_query().and_then(|next: ListQuery| next.before);
+            self.unjudged.extend(pages.unjudged);
 
             if query.before.is_none() || events.len() >= self.limit || Instant::now() >= deadline {
                 return Ok((events, query.before));
@@ -65,7 +68,7 @@ impl EventList<'_> {
     }
 
     async fn search_index(
-        &self,
+        &mut self,
         index: &IndexedSearch,
         deadline: Instant,
     ) -> Result<(Vec<EventSummary>, Option<i64>)> {
@@ -85,6 +88,7 @@ impl EventList<'_> {
             }
         }
 
+        self.unjudged.extend(pages.unjudged.clone());
         if events.len() > self.limit || (events.len() == self.limit && pages.has_next()) {
             events.truncate(self.limit);
             let last = events.last().map(|event| event.sequence);

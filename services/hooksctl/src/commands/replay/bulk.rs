@@ -88,7 +88,9 @@ impl<'a> SubscriptionReplay<'a> {
         batches.request.action_id = Some(args.resume.unwrap_or_else(Uuid::new_v4));
 
         let mut plan = ReplayPlan::default();
+        let mut unjudged = hooks_core::api::Unjudged::default();
         loop {
+            unjudged.extend(batch.unreadable.clone());
             plan.totals.add(&batch.subscriptions);
             for result in &batch.subscriptions {
                 plan.deliveries += result.queued.len() as u64;
@@ -105,6 +107,7 @@ impl<'a> SubscriptionReplay<'a> {
             }
             batch = dry_run.next(inspector).await?;
         }
+        crate::output::note_unjudged(&unjudged);
 
         let replay = Self {
             inspector,

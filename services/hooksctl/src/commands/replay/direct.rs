@@ -10,10 +10,11 @@ use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::forwarding::suggestion::FreshSignature;
 use crate::forwarding::{AttemptPrinter, RetryingSender, SendOutcome};
 use crate::interrupt::unless_interrupted;
-use crate::output::Screen;
+use crate::output::{Screen, note_unjudged};
 use crate::ranges::Ranges;
 use anyhow::Result;
-use hooks_filter::Filter;
+use hooks_core::api::Unjudged;
+use hooks_filter::{Ambiguity, Filter};
 use hooks_subscribe_api::ListQuery;
 
 pub(crate) async fn run(
@@ -27,7 +28,7 @@ pub(crate) async fn run(
     let forwarder = args.sending.forwarder(&endpoint, to, source).await?;
     let filter = args.matching.filter.as_ref();
 
-    if args.dry_run || !scope.is_single() {
+    if args.dry_run || !scope.is_single() || filter.is_some() {
         let plan = plan(&endpoint, source, &scope, filter).await?;
         if plan.events.is_empty() && !args.dry_run {
             return Err(CommandError::not_found(scope.empty_message(source, filter)).into());
@@ -81,23 +82,56 @@ pub(crate) async fn run(
     }
 }
 
-/// Lists the stored events that the replay would send.
+/// Lists the stored events that the replay would send. Fails if one matches only because it lacks a
+/// negated field.
 async fn plan(
     endpoint: &Endpoint,
     source: &str,
     scope: &ReplayScope,
     filter: Option<&Filter>,
 ) -> Result<ReplayPlan> {
-    let mut plan = ReplayPlan::default();
+    let (events, unjudged) = matching(endpoint, source, scope, filter).await?;
+    note_unjudged(&unjudged);
+
+    if let Some(ambiguity) = filter.and_then(Ambiguity::of_filter) {
+        let found = ReplayScope::Events(events.clone());
+        let (narrow, _) = matching(endpoint, source, &found, Some(ambiguity.narrow())).await?;
+
+        let mut narrow = narrow.numbers();
+        if let Some(lacking) = events
+            .numbers()
+            .find(|number| narrow.next() != Some(*number))
+        {
+            let refusal = ambiguity.refusal(format!("{source}/{lacking}"));
+            return Err(CommandError::usage(refusal).into());
+        }
+    }
+
+    Ok(ReplayPlan {
+        events,
+        ..ReplayPlan::default()
+    })
+}
+
+/// The numbers of the events that match, and the events on which the filter can't decide.
+async fn matching(
+    endpoint: &Endpoint,
+    source: &str,
+    scope: &ReplayScope,
+    filter: Option<&Filter>,
+) -> Result<(Ranges, Unjudged)> {
+    let mut events = Ranges::default();
+    let mut unjudged = Unjudged::default();
     for query in scope.queries(filter) {
         let mut pages = endpoint.event_pages(source, &query)?;
         while let Some(page) = pages.next().await? {
             for event in page {
-                plan.events.push(event.sequence..=event.sequence);
+                events.push(event.sequence..=event.sequence);
             }
         }
+        unjudged.extend(pages.unjudged);
     }
-    Ok(plan)
+    Ok((events, unjudged))
 }
 
 /// A replay to a URL that is in progress.

@@ -153,7 +153,8 @@ impl Args {
     /// The text of `--search` or `--where`, to send to the inspector as its search query.
     fn search_text(&self) -> Option<String> {
         let filter = self.matching.filter.as_ref();
-        self.search.clone().or(filter.map(Filter::to_string))
+        let text = self.search.as_deref().or(filter.map(Filter::as_written));
+        text.map(str::to_owned)
     }
 
     /// The names given with `--subscription`, formatted for a message.
@@ -172,7 +173,7 @@ impl Args {
             words.push(format!("--subscription {}", quoted(name)));
         }
         if let Some(filter) = &self.matching.filter {
-            words.push(format!("--where {}", quoted(&filter.to_string())));
+            words.push(format!("--where {}", quoted(filter.as_written())));
         }
         if let Some(text) = &self.search {
             words.push(format!("--search={}", quoted(text)));

@@ -23,6 +23,7 @@ pub async fn print(inspector: &Inspector, mut query: ReportQuery, format: Format
         screen.suspend(|| raw(&printer.sheet.head()))?;
     }
 
+    let mut unjudged = page.unreadable.clone();
     while let Some(query) = next {
         // The inspector reads the next page while this one is printed.
         let inspector = inspector.clone();
@@ -34,11 +35,13 @@ pub async fn print(inspector: &Inspector, mut query: ReportQuery, format: Format
             screen.status(format!("read to {}: {rows}", local_time(at.0)));
         }
         (page, next) = reading.await?.context("the list is incomplete")?;
+        unjudged.extend(page.unreadable.clone());
     }
     drop(screen);
     printer.print(&page.items)?;
 
     printer.remark();
+    crate::output::note_unjudged(&unjudged);
     let marks = page.deleted_before.iter();
     remarks::print_retention(marks.map(|(source, at)| (source.as_str(), *at)).collect());
     Ok(())

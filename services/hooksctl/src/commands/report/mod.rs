@@ -5,17 +5,17 @@ mod remarks;
 mod table;
 
 use crate::args::Global;
-use crate::args::period::{Period, PeriodBounds, parse_time};
+use crate::args::period::{Period, PeriodBounds, parse_moment};
 use crate::args::search::SearchArgs;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::fields::json_line;
 use crate::output::{Screen, raw, warn_of_redirection};
 use anyhow::Result;
+use hooks_core::FieldError;
 use hooks_core::timing::timestamp;
-use hooks_core::{FieldError, Timestamp};
 use hooks_input::duration;
-use hooks_input::moment::Zone;
+use hooks_input::moment::{Moment, Zone};
 use hooks_inspector_api::report::{CommaList, EventOutcome, Grouping, Report, ReportQuery};
 use std::time::Duration;
 
@@ -109,14 +109,12 @@ fn parse_word<T: std::str::FromStr<Err = FieldError>>(text: &str) -> Result<T, S
 }
 
 /// Makes an age such as `2h` begin with a whole second, because the suggested commands repeat it.
-fn parse_start(text: &str) -> Result<Timestamp, FieldError> {
-    let is_exact = timestamp::parse(text).is_ok();
-    let Timestamp(at) = parse_time(text)?;
-    Ok(Timestamp(if is_exact {
-        at
-    } else {
-        at.truncate_to_second()
-    }))
+fn parse_start(text: &str) -> Result<Moment, FieldError> {
+    let mut start = parse_moment(text)?;
+    if timestamp::parse(text).is_err() {
+        start.at = start.at.truncate_to_second();
+    }
+    Ok(start)
 }
 
 /// How the result is printed.

@@ -14,6 +14,7 @@ use hooks_inspector_api::shell::can_quote;
 const MAX_REMARKS: usize = 10;
 
 pub fn print(report: &Report, query: &ReportQuery) {
+    crate::output::note_unjudged(&report.unreadable);
     if report.is_truncated {
         note(
             "\nThere are too many rows, so those of older events are missing. The totals are \

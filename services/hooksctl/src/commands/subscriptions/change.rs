@@ -255,8 +255,8 @@ pub(super) fn see_why(source: &str, filter: &str) -> String {
 /// Change the settings of a subscription
 ///
 /// They apply from the next attempt on. A change of the order shows its warnings first. On a
-/// terminal, it then asks if there is a backlog. If a new filter would drop waiting events, the
-/// command says how many and asks, so without a terminal it needs --yes.
+/// terminal, it then asks if there is a backlog. If a new filter would drop waiting or retrying
+/// events, the command says how many and asks, so without a terminal it needs --yes.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -308,8 +308,10 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         unset::keep_others(&args.unset, &mut patch, stored_settings);
     }
 
-    let shown_warnings = confirm_effects(&inspector, &id, &patch, args.yes).await?;
-    let mut response = inspector.update_subscription(&id, &patch).await?;
+    let (shown_warnings, accepts_loss) = confirm_effects(&inspector, &id, &patch, args.yes).await?;
+    let mut response = inspector
+        .update_subscription(&id, &patch, accepts_loss)
+        .await?;
     response
         .warnings
         .retain(|warning| !shown_warnings.contains(warning));
@@ -331,7 +333,8 @@ pub(crate) async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     print_result
 }
 
-/// Before an update changes the filter or the ordering settings, shows its warnings and returns them.
+/// Before an update changes the filter or the ordering settings, shows its warnings. Returns them,
+/// and whether the user accepts that events are dropped.
 ///
 /// Asks for confirmation if undoing the change would not undo its effect: if waiting events are
 /// dropped, or if there are warnings about the order and a backlog.
@@ -340,11 +343,11 @@ async fn confirm_effects(
     id: &SubscriptionId,
     patch: &SettingsChange,
     yes: bool,
-) -> Result<Vec<String>> {
+) -> Result<(Vec<String>, bool)> {
     let changes_order =
         patch.ordered.is_some() || patch.ordering_key.is_some() || patch.debounce.is_some();
     if !changes_order && patch.r#where.is_none() {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), false));
     }
 
     let plan = inspector.plan_update(id, patch).await?;
@@ -357,7 +360,8 @@ async fn confirm_effects(
     } else if changes_order && !plan.warnings.is_empty() && plan.subscription.open > 0 {
         confirm_on_terminal(yes, "Change it anyway?")?;
     }
-    Ok(plan.warnings)
+    let accepts_loss = patch.r#where.is_some() && (yes || plan.dropped_events.is_some());
+    Ok((plan.warnings, accepts_loss))
 }
 
 /// Pause a subscription and keep its backlog

@@ -21,7 +21,7 @@ const VERSION_OF_1_2: i32 = 9;
 /// The last schema version with an outbox.
 const LAST_VERSION_WITH_OUTBOX: i32 = 10;
 /// The conversion has the same result as the migrations up to this one.
-const CONVERTED_VERSION: i32 = 107;
+pub const CONVERTED_VERSION: i32 = 107;
 
 /// How long to wait for the heartbeats and leases of stopped processes to expire. A lease lasts a
 /// minute by default.
@@ -126,15 +126,16 @@ pub(crate) async fn convert(
             outbox::remove(connection).await?;
         }
         apply(connection, version, migrations, grants).await?;
-        removed_alert_types(connection).await
+        let filters_warning = super::filters::keep_meanings(connection).await?;
+        anyhow::Ok([removed_alert_types(connection).await?, filters_warning])
     };
-    let alerts_warning = transaction(connection, conversion)
+    let further_warnings = transaction(connection, conversion)
         .await
         .context("the database of 1.x was not converted")?;
 
     let mut warnings =
         vec!["the database was converted, so 1.x no longer works with it".to_owned()];
-    warnings.extend(alerts_warning);
+    warnings.extend(further_warnings.into_iter().flatten());
     Ok(warnings)
 }
 

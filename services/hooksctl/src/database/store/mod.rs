@@ -2,6 +2,25 @@
 //! migrated schema.
 
 hooks_postgres::statements! {
+    /// The subscriptions whose filter is a text. Locks their cursor rows, as a change must.
+    pub(crate) SHORT_FILTERS =
+        "select subscription.id, subscription.name, subscription.filter #>> '{}' as text,
+             cursor_row.filter_id
+         from hooks_relay.subscriptions subscription
+         join hooks_relay.subscription_cursors cursor_row
+             on cursor_row.subscription_id = subscription.id
+         where jsonb_typeof(subscription.filter) = 'string' and subscription.deleted_at is null
+         order by subscription.id
+         for no key update of cursor_row";
+
+    pub(crate) PIN_FILTER =
+        "update hooks_relay.subscriptions set filter = $filter::jsonb where id = $id";
+
+    /// Undoes what the trigger has done, so that deliveries still count as matched by the filter.
+    pub(crate) RESTORE_FILTER_ID =
+        "update hooks_relay.subscription_cursors set filter_id = $filter_id
+         where subscription_id = $id";
+
     pub CREATE_ADMIN_INVITE = include_str!("create_admin_invite.sql");
 
     pub RECORD_BUILT_IN_FILE = include_str!("record_built_in_file.sql");

@@ -390,3 +390,17 @@ async fn api_rejects_too_many_steps_and_two_for_one_subscription() {
     }
     assert_eq!(stored(&relay).await, "");
 }
+
+#[tokio::test]
+async fn filter_without_a_value_is_refused() {
+    let relay = push_relay("").await;
+
+    let output = apply(
+        &relay,
+        &file(&relay, &[("a", "demo", "where: ")]),
+        &["--yes"],
+    )
+    .await;
+
+    assert_says(&output, 2, &["push.subscriptions.a.where", "has no value"]);
+}

@@ -131,6 +131,11 @@ pub struct UpdateSubscriptionQuery {
     /// Check the settings and name those that would change, but save nothing.
     #[serde(deserialize_with = "crate::query::flag")]
     pub dry_run: bool,
+    /// Change the filter even if it drops waiting events, and cancel their deliveries. Without this,
+    /// such a request gets 409 with their number.
+    #[serde(deserialize_with = "crate::query::flag")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub accept_loss: bool,
 }
 
 /// A subscription after an update. After a dry run, it is unchanged.

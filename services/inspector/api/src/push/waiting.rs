@@ -1,4 +1,4 @@
-//! Counts of the events that a subscription has not reached yet.
+//! Counts of the events that wait for a subscription.
 
 use crate::quantity::{counted, grouped};
 use serde::{Deserialize, Serialize};
@@ -18,6 +18,17 @@ impl WaitingCount {
     /// Whether it is certain that no event counts.
     pub fn is_none(self) -> bool {
         self.events == 0 && self.unchecked == 0
+    }
+}
+
+impl std::ops::Add for WaitingCount {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            events: self.events + other.events,
+            unchecked: self.unchecked + other.unchecked,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::EventOutcome;
 use crate::spreadsheet::{self, BYTE_ORDER_MARK, Quotes, cell};
 use hooks_core::Timestamp;
+use hooks_core::api::Unjudged;
 use hooks_input::moment::Zone;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -44,6 +45,9 @@ pub struct ReportedEvents {
     /// The sources whose retention has cut into the period, each with the time before which its
     /// events may have been deleted.
     pub deleted_before: BTreeMap<String, Timestamp>,
+    /// The events that are left out, because `q` cannot read their body.
+    #[serde(default, skip_serializing_if = "Unjudged::is_empty")]
+    pub unreadable: Unjudged,
 }
 
 /// What has become of one event for one subscription.

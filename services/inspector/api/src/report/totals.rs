@@ -3,6 +3,7 @@
 use super::{EventOutcome, Grouping};
 use crate::spreadsheet::{self, BYTE_ORDER_MARK, Quotes};
 use hooks_core::Timestamp;
+use hooks_core::api::Unjudged;
 use hooks_core::event::delivery::SubscriptionId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,6 +25,9 @@ pub struct Report {
     /// Whether groups of older events are missing from `rows`, because there would be more than
     /// 20,000. The rows that are listed, and all totals, are complete.
     pub is_truncated: bool,
+    /// The events that are left out, because `q` cannot read their body.
+    #[serde(default, skip_serializing_if = "Unjudged::is_empty")]
+    pub unreadable: Unjudged,
 }
 
 /// The events of one source.

@@ -128,8 +128,8 @@ pub struct NewSource {
     /// events.
     pub restore: bool,
     /// Respond with 409 and the number of events if the retention would expire stored events.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
+    /// `false` accepts that loss.
+    #[schema(required = false, default = true)]
     pub keep_stored_events: bool,
     /// The settings of the source. `verifier` is required.
     #[serde(flatten)]
@@ -159,7 +159,7 @@ impl NewSource {
             secret: optional(&mut members, "secret")?,
             generate_secret: optional(&mut members, "generate_secret")?.unwrap_or(false),
             restore: optional(&mut members, "restore")?.unwrap_or(false),
-            keep_stored_events: optional(&mut members, "keep_stored_events")?.unwrap_or(false),
+            keep_stored_events: optional(&mut members, "keep_stored_events")?.unwrap_or(true),
             settings: SourceSettings::parse(members)?,
         })
     }
@@ -175,8 +175,8 @@ pub struct SourceChange {
     #[debug(skip)]
     pub secret: Option<String>,
     /// Respond with 409 and the number of events if the retention would expire stored events.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[schema(required = false)]
+    /// `false` accepts that loss.
+    #[schema(required = false, default = true)]
     pub keep_stored_events: bool,
     /// Let a new `verifier` erase the secret, `verify_token` and `recover`. Without this, the
     /// response is 409 unless the request has each of them that the source has.
@@ -211,7 +211,7 @@ impl SourceChange {
         Ok(Self {
             secret,
             erase_secrets: optional(&mut members, "erase_secrets")?.unwrap_or(false),
-            keep_stored_events: optional(&mut members, "keep_stored_events")?.unwrap_or(false),
+            keep_stored_events: optional(&mut members, "keep_stored_events")?.unwrap_or(true),
             settings: SourceSettings::parse(members)?,
         })
     }

@@ -309,27 +309,45 @@ async fn cancel_step(
 ) -> Result<(), OperatorError> {
     let subscription_id = &step.subscription;
 
-    let cancel = async {
-        let query = query!(CANCEL_DELIVERIES {
-            ids: step.work.ids,
-            states: settings.states
-        });
-        let cancelled: Vec<CancelledEvent> = db.list(query).await?;
-
-        if !cancelled.is_empty() {
-            db.run(query!(NOTE_CANCELLATION { subscription_id }))
-                .await?;
-        }
+    let work = async {
+        let count = cancel(db, actor, subscription_id, &step.work.ids, &settings.states).await?;
         if step.is_last {
             db.run(query!(END_FAILING { subscription_id })).await?;
         }
-
-        record(db, actor, audit_entry(subscription_id, &cancelled)).await?;
-        Ok(cancelled.len() as i64)
+        Ok(count)
     };
     let action = OperatorAction::Deliveries(step.work.source.as_deref());
-    step.commit(db, actor, action, step.remaining(), cancel)
-        .await
+    step.commit(db, actor, action, step.remaining(), work).await
+}
+
+/// Cancels those of a subscription's deliveries that are pending. Requires the lock on its cursor row.
+pub(super) async fn cancel_pending(
+    db: &Connection,
+    actor: &Actor,
+    subscription_id: &SubscriptionId,
+    ids: &[DeliveryId],
+) -> Result<(), OperatorError> {
+    cancel(db, actor, subscription_id, ids, &[DeliveryState::Pending]).await?;
+    db.run(query!(END_FAILING { subscription_id })).await?;
+    Ok(())
+}
+
+/// Cancels the deliveries that are in one of these states, and returns their number.
+async fn cancel(
+    db: &Connection,
+    actor: &Actor,
+    subscription_id: &SubscriptionId,
+    ids: &[DeliveryId],
+    states: &[DeliveryState],
+) -> Result<i64, OperatorError> {
+    let cancelled: Vec<CancelledEvent> = db.list(query!(CANCEL_DELIVERIES { ids, states })).await?;
+    if !cancelled.is_empty() {
+        db.run(query!(NOTE_CANCELLATION { subscription_id }))
+            .await?;
+    }
+
+    record(db, actor, audit_entry(subscription_id, &cancelled)).await?;
+    Ok(cancelled.len() as i64)
 }
 
 fn audit_entry(subscription: &SubscriptionId, cancelled: &[CancelledEvent]) -> AuditEntry {

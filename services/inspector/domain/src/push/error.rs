@@ -2,7 +2,7 @@
 
 use hooks_core::FieldError;
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
-use hooks_inspector_api::push::StateWord;
+use hooks_inspector_api::push::{StateWord, WaitingCount};
 use hooks_postgres::StoreError;
 use hooks_push_api::encrypted::EncryptedSetting;
 
@@ -53,6 +53,18 @@ pub enum OperatorError {
         /// The state of the delivery.
         state: DeliveryState,
     },
+    /// A new filter excludes waiting events, and the request doesn't accept that.
+    #[error(
+        "nothing was changed, because the new filter drops {0}; to accept that, repeat the request \
+         with `accept_loss=true`"
+    )]
+    LosesEvents(WaitingCount),
+    /// A new filter could not be applied to all pending deliveries in time.
+    #[error(
+        "nothing was changed, because the new filter could not be applied to the whole backlog in \
+         time; cancel the backlog, change the filter, and replay the cancelled events"
+    )]
+    BacklogTooLong,
     /// The caller has no bulk action with this id.
     #[error("the action was never started, or is more than a day old")]
     NoAction,

@@ -1,6 +1,7 @@
 //! Creates, changes and deletes subscriptions.
 
 pub mod batch;
+mod narrowing;
 pub mod waiting;
 
 use super::checks::{SettingsContext, check_pem, slow_errors};
@@ -30,12 +31,26 @@ use hooks_push_api::settings::{
 };
 use hooks_push_api::{KeyRule, SubscriptionState, encrypted_settings};
 use hooks_verify::sends_secret;
+use narrowing::{ExcludedDeliveries, FilterChange};
 use serde_json::{Map, Value, json};
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Json;
 
 pub use super::open_keys::MAX_REKEYED;
+
+/// How long a change of the filter may examine pending deliveries before it takes the lock.
+const EXAMINING_TIME: Duration = Duration::from_secs(15);
+
+/// What a change does if it would lose events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnLoss {
+    /// It fails with [`OperatorError::LosesEvents`].
+    Refuse,
+    /// It goes ahead.
+    Accept,
+}
 
 fn ensure_no_errors(errors: Vec<FieldError>) -> Result<(), OperatorError> {
     if errors.is_empty() {
@@ -411,6 +426,10 @@ impl SettingsEdit {
         )
     }
 
+    fn filter_change(&self) -> Option<FilterChange> {
+        FilterChange::between(self.before.r#where.as_ref(), self.after.r#where.as_ref())
+    }
+
     fn changes_url(&self) -> bool {
         self.after.url != self.before.url
     }
@@ -444,21 +463,26 @@ impl SettingsEdit {
 }
 
 /// Changes settings, which apply to every attempt from now on. Changing the URL makes deliveries
-/// that wait for a retry due at once. If no setting differs, nothing is written, not even an audit
-/// entry.
+/// that wait for a retry due at once, and changing the filter cancels those that it excludes. If no
+/// setting differs, nothing is written, not even an audit entry.
 ///
 /// # Errors
-/// As [`dry_run`], and [`OperatorError::NameTaken`].
+/// As [`dry_run`], and [`OperatorError::NameTaken`], [`OperatorError::LosesEvents`] and
+/// [`OperatorError::BacklogTooLong`].
 pub async fn update(
     db: &Connection,
     context: &SettingsContext,
     id: &SubscriptionId,
     changes: &Map<String, Value>,
+    on_loss: OnLoss,
 ) -> Result<UpdatedSubscription, OperatorError> {
     // Check before taking the lock, because resolving a name or running a script may take seconds.
     let planned = check(db, context, id, changes).await?;
     let mut keys = OpenDeliveryKeys::default();
     keys.read(db, id, planned.rule_replacing_ordered()).await?;
+    let mut excluded = ExcludedDeliveries::default();
+    let deadline = Instant::now() + EXAMINING_TIME;
+    (excluded.read(db, id, planned.filter_change(), deadline)).await?;
 
     let edit = transaction(db, async {
         lock(db, id).await?;
@@ -471,6 +495,7 @@ pub async fn update(
 
         // This can take long, because removing an ordering key makes all waiting deliveries due.
         let _extra_time = allow_longer(db).await?;
+        drop_excluded(db, context, id, &edit, excluded, on_loss).await?;
         save(db, context, id, &edit, changes, keys).await?;
         Ok::<_, OperatorError>(edit)
     })
@@ -488,6 +513,34 @@ pub async fn update(
         key_preview: None,
         warnings: Vec::new(),
     })
+}
+
+/// Cancels the pending deliveries that a new filter excludes, or fails if it may lose no event. The
+/// subscription must be locked.
+async fn drop_excluded(
+    db: &Connection,
+    context: &SettingsContext,
+    id: &SubscriptionId,
+    edit: &SettingsEdit,
+    mut excluded: ExcludedDeliveries,
+    on_loss: OnLoss,
+) -> Result<(), OperatorError> {
+    let change = edit.filter_change();
+    let deadline = waiting::deadline();
+    let pending = excluded.read(db, id, change.clone(), deadline).await?;
+
+    if on_loss == OnLoss::Refuse && change.is_some() {
+        let subscription = show(db, id).await?;
+        let unreached = waiting::unreached_dropped_by(db, &subscription, change, deadline);
+        let dropped = pending + unreached.await?;
+        if !dropped.is_none() {
+            return Err(OperatorError::LosesEvents(dropped));
+        }
+    }
+    if pending.unchecked > 0 {
+        return Err(OperatorError::BacklogTooLong);
+    }
+    excluded.cancel(db, &context.actor, id).await
 }
 
 /// Stores an edit and its audit entry. The subscription must be locked.

@@ -100,10 +100,8 @@ impl EventData {
 
             if let Some(exclusion) = exclusion_by_id.remove(&subscription.id) {
                 match exclusion.unreadable {
-                    Some(reason) if reason.is_broken() => {
-                        unreadable_for.push((subscription.clone(), reason));
-                    }
-                    _ => exclusions.push((subscription.clone(), exclusion)),
+                    Some(reason) => unreadable_for.push((subscription.clone(), reason)),
+                    None => exclusions.push((subscription.clone(), exclusion)),
                 }
             } else if subscription.cursor < sequence {
                 lagging_subscriptions.push(subscription.clone());

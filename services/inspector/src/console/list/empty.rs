@@ -12,7 +12,7 @@ use crate::events::search::hints::for_filter;
 use crate::http::error::Error;
 use crate::ui::list_address::{ListAddress, Param, Tab};
 use crate::ui::wording::{prose, sentence_case, time_ago};
-use hooks_core::api::SearchHint;
+use hooks_core::api::{SearchHint, Unjudged};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_postgres::Connection;
 use hooks_push_api::SubscriptionState;
@@ -143,6 +143,19 @@ fn forwarder_note(view: &ListView<'_>) -> Html {
 /// Says how far back a search got, if it stopped before the page was full.
 pub(super) fn searched_back_to(end: Option<&ListPosition>) -> Html {
     html! { @if let Some(end) = end { p.hint.advice id="searched-to" { "Searched back to " (time_ago(end.at)) "." } } }
+}
+
+/// Names the events on which the search can't decide.
+pub(super) fn unjudged(events: &Unjudged) -> Html {
+    html! { @if !events.is_empty() { p.note id="unjudged" {
+        "Left out, because the search cannot read the body: "
+        @for (index, name) in events.names().iter().enumerate() {
+            @if index > 0 { ", " }
+            a href={ "/events/" (name) } { (name) }
+        }
+        @if events.is_full() { ", and maybe more" }
+        "."
+    } } }
 }
 
 /// Reads hints on why a search found nothing. Returns none unless `is_empty` is true.

@@ -107,6 +107,7 @@ pub(super) fn render(view: &ListView<'_>, list: &EventList, open: Option<&ListPo
             }
             @if events.rows.is_empty() { (empty::message(view, page.next.as_deref())) }
             @if events.rows.len() < PAGE_ROWS { (empty::searched_back_to(events.next.as_ref())) }
+            (empty::unjudged(&events.unjudged))
             (empty::search_advice(view, page))
         }
     } }

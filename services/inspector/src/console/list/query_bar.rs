@@ -12,7 +12,7 @@ use crate::http::error::Error;
 use crate::ui::fields::{text, timestamp_field};
 use crate::ui::icons::{icon, styled_icon};
 use crate::ui::list_address::{ListAddress, Param, Tab};
-use crate::ui::wording::{grouped, short_time};
+use crate::ui::wording::{dated_time, grouped, short_time};
 use hooks_inspector_api::push::Subscription;
 use hooks_inspector_api::quantity::noun;
 use hooks_postgres::Connection;
@@ -327,7 +327,7 @@ fn period_chip(view: &ListView<'_>) -> Html {
         (_, Some(from), None) => Some(html! { (short_time(from)) " to now" }),
         (_, None, Some(until)) => Some(html! { "before " (short_time(until)) }),
         (_, Some(from), Some(until)) => {
-            Some(html! { (short_time(from)) " to " (short_time(until)) })
+            Some(html! { (dated_time(from)) " to " (dated_time(until)) })
         }
     };
 

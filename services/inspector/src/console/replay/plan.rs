@@ -99,6 +99,7 @@ async fn count(
     loop {
         let batch = next_batch(context, &request).await?;
         let range = *first_range.get_or_insert(batch.range);
+        forecasts.unjudged.extend(batch.unreadable);
         for result in batch.subscriptions {
             let totals = forecasts.totals.entry(result.id.clone());
             totals.or_default().add(&[result]);
@@ -257,7 +258,9 @@ async fn for_source(
     let plan = ReplayPlan::make(context, request).await?;
     let range = plan.range.ok_or_else(no_subscription)?;
     if plan.forecasts.has_no_events() {
-        return Err(Error::invalid("no events match this search"));
+        let unjudged = plan.forecasts.unjudged.describe();
+        let message = unjudged.as_deref().unwrap_or("no events match this search");
+        return Err(Error::invalid(message));
     }
 
     let mut facts = filter_facts(&address)?;
@@ -279,6 +282,7 @@ async fn for_source(
             input type="hidden" name="last" value=(range.last);
             @for name in &names { input type="hidden" name="id" value=(name); }
             (target_fields(context, plan.choices(preferred, None)))
+            @if let Some(text) = plan.forecasts.unjudged.describe() { p { (text) } }
             @if let Some(sequence) = plan.forecasts.uncounted_from {
                 p { "Counting stopped at event " (sequence) ". The replay also covers the rest." }
             }

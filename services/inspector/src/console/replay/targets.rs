@@ -18,6 +18,8 @@ pub struct Forecasts {
     pub totals: HashMap<SubscriptionId, ReplayTotals>,
     /// The first sequence that was not counted, if time ran out.
     pub uncounted_from: Option<i64>,
+    /// The events that are left out, because the search cannot read them.
+    pub unjudged: hooks_core::api::Unjudged,
 }
 
 impl Forecasts {

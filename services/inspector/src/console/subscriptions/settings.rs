@@ -176,7 +176,8 @@ async fn save(
         return Ok(Outcome::NotSaved(None));
     }
 
-    let mut warnings = change_settings(context, &changes).await?.warnings;
+    let saved = change_settings(context, &changes, agrees_to_drop(entered));
+    let mut warnings = saved.await?.warnings;
     warnings.retain(|warning| Some(warning) != overtaking.as_ref());
     Ok(Outcome::Saved(warnings))
 }

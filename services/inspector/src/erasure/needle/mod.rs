@@ -7,29 +7,32 @@
 mod boundary;
 mod decoding;
 mod excerpt;
+mod request;
 mod spelling;
 #[cfg(test)]
 mod tests;
 
 use crate::event_log::encoded::{decode_base64, decode_claims};
 use crate::http::error::Error;
-use bytes::Bytes;
-use decoding::{as_text, body_text, decoded, decoded_as_form, decodings, values};
+use decoding::{decoded, decoded_as_form, decodings, values};
 use excerpt::Hit;
+use hooks_decode::{mail, utf8_or_latin1};
 use hooks_filter::Folding;
 use hooks_inspector_api::erasure::TextMatch;
+use hooks_verify::Locations;
 use hooks_verify::mask::MASK;
-use hooks_verify::{Header, Locations};
+use request::Place;
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::ops::RangeInclusive;
+
+pub use request::Request;
 
 /// The allowed length of the text, in characters. A shorter text would match nearly every event.
 const LENGTH: RangeInclusive<usize> = 3..=1000;
 /// The maximum depth to which nested tokens are decoded. For example, Apple's notification is a
 /// token that contains another token for its transaction.
 const TOKEN_LEVELS: usize = 2;
-/// How many characters of a header's name are shown.
-const MAX_NAME_CHARS: usize = 40;
 
 /// The text to look for. It is personal data, so it has no `Debug`.
 #[derive(Clone)]
@@ -42,25 +45,6 @@ pub struct Needle {
     min_length: usize,
 }
 
-/// The parts of a stored request that are searched.
-pub struct Request {
-    target: Vec<u8>,
-    headers: Vec<Header>,
-    /// Decompressed and converted to UTF-8, as far as that is possible.
-    body: Bytes,
-    /// False if the body is binary or cannot be decompressed, so that it may hide the text.
-    pub is_readable: bool,
-}
-
-/// A part of a [`Request`]. The numbers are positions in its headers.
-#[derive(Clone, Copy)]
-enum Place {
-    Body,
-    Target,
-    HeaderName(usize),
-    HeaderValue(usize),
-}
-
 /// The best match in a request. Its surroundings are not masked, so only [`Needle::show`] reads
 /// them.
 pub struct Found {
@@ -71,68 +55,6 @@ pub struct Found {
 impl Found {
     pub fn is_whole(&self) -> bool {
         self.hit.is_whole
-    }
-}
-
-impl Request {
-    pub fn new(target: Vec<u8>, headers: Vec<Header>, body: Bytes) -> Self {
-        let text = body_text(&headers, &body);
-        let is_readable = text
-            .as_ref()
-            .is_some_and(|text| std::str::from_utf8(text).is_ok());
-
-        Self {
-            target,
-            headers,
-            body: text.unwrap_or(body),
-            is_readable,
-        }
-    }
-
-    fn places(&self) -> impl Iterator<Item = Place> {
-        let in_headers = (0..self.headers.len())
-            .flat_map(|index| [Place::HeaderValue(index), Place::HeaderName(index)]);
-        [Place::Body, Place::Target].into_iter().chain(in_headers)
-    }
-
-    fn part(&self, place: Place) -> &[u8] {
-        match place {
-            Place::Body => &self.body,
-            Place::Target => &self.target,
-            Place::HeaderName(index) => &self.headers[index].0,
-            Place::HeaderValue(index) => &self.headers[index].1,
-        }
-    }
-
-    /// A part as the console shows it, and also without copies of the request's credentials.
-    fn masked_part(&self, place: Place, locations: &Locations) -> String {
-        let masked = match place {
-            Place::Body => locations.masked_body(&self.headers, &self.body),
-            Place::Target => Some(locations.masked_target(&self.target).into_bytes()),
-            Place::HeaderName(_) => None,
-            Place::HeaderValue(index) => {
-                let headers = locations.masked_headers(&self.target, &self.headers);
-                let value = headers.into_iter().nth(index).map(|(_, value)| value);
-                Some(value.unwrap_or_default())
-            }
-        };
-
-        let secrets = locations.secrets_in(&as_text(&self.target), &self.headers);
-        let text = as_text(masked.as_deref().unwrap_or(self.part(place)));
-        // Without the line break, an end that resembles the start of a secret would be masked too.
-        secrets.mask(&format!("{text}\n"))
-    }
-
-    fn describe(&self, place: Place) -> String {
-        match place {
-            Place::Body => "body".to_owned(),
-            Place::Target => "path".to_owned(),
-            Place::HeaderName(index) | Place::HeaderValue(index) => {
-                let name = as_text(&self.headers[index].0);
-                let name: String = name.chars().take(MAX_NAME_CHARS).collect();
-                format!("header {name}")
-            }
-        }
     }
 }
 
@@ -167,19 +89,25 @@ impl Needle {
         })
     }
 
-    /// Looks for the text in the body, the path and query, and the headers of a request.
-    pub fn find(&self, request: &Request) -> Option<Found> {
+    /// Looks for the text in the body, the path and query, and the headers of a request. Also says
+    /// whether all of it could be read.
+    pub fn find(&self, request: &Request) -> (Option<Found>, bool) {
+        let reader = self.reader();
         let matches = request.places().filter_map(|place| {
-            let hit = self.find_in(&as_text(request.part(place)))?;
+            let hit = reader.find_in(&utf8_or_latin1(request.part(place)))?;
             Some(Found { place, hit })
         });
-        best(matches, Found::is_whole)
+        let found = best(matches, Found::is_whole);
+        (found, request.is_readable && reader.has_read_all.get())
     }
 
     /// Describes a match for the administrator. It searches the part again with its credentials
     /// masked, because an excerpt can hold a piece of one, which nothing could recognise later.
     pub fn show(&self, found: &Found, request: &Request, locations: &Locations) -> TextMatch {
-        let excerpt = match self.find_in(&request.masked_part(found.place, locations)) {
+        let excerpt = match self
+            .reader()
+            .find_in(&request.masked_part(found.place, locations))
+        {
             Some(hit) if hit.is_whole || !found.is_whole() => {
                 hit.excerpt(&locations.credential_fields())
             }
@@ -193,6 +121,24 @@ impl Needle {
         }
     }
 
+    fn reader(&self) -> Reader<'_> {
+        Reader {
+            needle: self,
+            has_read_all: Cell::new(true),
+        }
+    }
+}
+
+/// Searches the texts of one request.
+#[derive(derive_more::Deref)]
+struct Reader<'a> {
+    #[deref]
+    needle: &'a Needle,
+    /// False once it has met a part of an email that cannot be decoded.
+    has_read_all: Cell<bool>,
+}
+
+impl Reader<'_> {
     /// Searches a text, and the values in it that consist of Base64 or are signed tokens.
     fn find_in(&self, text: &str) -> Option<Hit> {
         let hits = self.runs(text).filter_map(|run| self.find_in_run(run));
@@ -226,7 +172,7 @@ impl Needle {
         }
 
         let hits = values(text).filter_map(decode_claims).flat_map(|claims| {
-            let claims = as_text(&claims);
+            let claims = utf8_or_latin1(&claims);
             [
                 self.find_in_text(&claims),
                 self.find_in_tokens(&claims, levels - 1),
@@ -241,20 +187,36 @@ impl Needle {
             .filter(|value| value.len() >= self.min_length)
             .filter_map(decode_base64)
             .filter_map(|decoded| {
-                let text = as_text(&decoded);
+                let text = utf8_or_latin1(&decoded);
                 let hits = self.runs(&text).filter_map(|run| self.find_in_text(run));
                 best(hits, |hit| hit.is_whole)
             });
         best(hits, |hit| hit.is_whole)
     }
 
+    /// Searches a text, and what the emails in it have encoded.
     fn find_in_text(&self, text: &str) -> Option<Hit> {
+        let mut encoded = Vec::new();
+        let hit = self.find_in_steps(text, |step| encoded.extend(mail::decode(step)));
+
+        // Most steps leave an email as it is.
+        encoded.dedup();
+        if encoded.iter().any(|part| !part.is_exact) {
+            self.has_read_all.set(false);
+        }
+        let in_mail = (encoded.iter()).filter_map(|part| self.find_in_steps(&part.text, |_| ()));
+        best(hit.into_iter().chain(in_mail), |hit| hit.is_whole)
+    }
+
+    /// Searches a text before and after each step of removing escapes, and passes these to `visit`.
+    fn find_in_steps(&self, text: &str, mut visit: impl FnMut(&str)) -> Option<Hit> {
         // A step can decode what was no escape, such as the `\n` of `CORP\nancy`, so a match in any
         // step is reported. Only the last step shows what the neighbours of a match really are.
         let mut partial = None;
         let mut plain = Cow::Borrowed(text);
         for step in decodings(text) {
             partial = self.find_partial(&step).or(partial);
+            visit(&step);
             plain = step;
         }
 

@@ -22,10 +22,10 @@ fn request(target: &str, headers: &[(&str, &str)], body: &[u8]) -> Request {
 fn search(text: &str, headers: &[(&str, &str)], body: &[u8]) -> Outcome {
     let request = request("/", headers, body);
     match Needle::new(text).expect("a valid text").find(&request) {
-        Some(found) if found.is_whole() => Whole,
-        Some(_) => Partial,
-        None if request.is_readable => Absent,
-        None => Unreadable,
+        (Some(found), _) if found.is_whole() => Whole,
+        (Some(_), _) => Partial,
+        (None, true) => Absent,
+        (None, false) => Unreadable,
     }
 }
 
@@ -164,7 +164,7 @@ fn shown(text: &str, request: &Request) -> String {
     let locations = Locations::from_verifier(&verifier);
 
     let needle = Needle::new(text).expect("a valid text");
-    let found = needle.find(request).expect("found");
+    let found = needle.find(request).0.expect("found");
     let shown = needle.show(&found, request, &locations);
     format!("{}: {}", shown.place, shown.excerpt)
 }
@@ -349,4 +349,76 @@ fn text_is_found_inside_binary_data() {
         assert_eq!(search("ada@example.com", &[], &body), expected);
     }
     assert_eq!(search("a\u{1}bc", &[], b"x a\x01bc x"), Whole);
+}
+
+const FORM: [(&str, &str); 1] = [("Content-Type", "application/x-www-form-urlencoded")];
+
+#[test]
+fn form_is_searched_in_its_declared_character_set() {
+    for (text, body, expected) in [
+        ("Šimek", "charset=windows-1252&name=%8Aimek", Whole),
+        (
+            "田中太郎",
+            "name=%93c%92%86%91%BE%98Y&charset=Shift_JIS",
+            Whole,
+        ),
+        ("Šimek", "charset=windows-1252&name=J%FCrgen", Absent),
+        ("Šimek", "name=%8Aimek", Unreadable),
+        ("田中太郎", "charset=Shift_JIS&name=%93", Unreadable),
+    ] {
+        assert_eq!(search(text, &FORM, body.as_bytes()), expected, "{body}");
+    }
+
+    let multipart = [("Content-Type", "multipart/form-data; boundary=b")];
+    let body = b"--b\r\nContent-Disposition: form-data; name=\"text\"\r\n\r\nHi, \xa3ukasz\r\n\
+        --b\r\nContent-Disposition: form-data; name=\"charsets\"\r\n\r\n{\"text\":\"iso-8859-2\"}\r\n--b--";
+    assert_eq!(search("Łukasz", &multipart, body), Whole);
+    assert_eq!(search("Jürgen", &multipart, body), Absent);
+
+    let request = request("/", &FORM, b"charset=windows-1252&pin=s3-%8Aimek-cret");
+    assert_eq!(shown("Šimek", &request), "body: ***");
+}
+
+#[test]
+fn text_is_found_in_what_an_email_has_encoded() {
+    let mail = |charset: &str, content: &str| {
+        format!(
+            "Content-Type: multipart/alternative; boundary=b\r\n\r\n--b\r\n\
+             Content-Type: text/plain; charset=\"{charset}\"\r\n\
+             Content-Transfer-Encoding: Quoted-Printable\r\n\r\n{content}\r\n--b--\r\n"
+        )
+    };
+
+    for (mail, expected) in [
+        (
+            mail("utf-8", "Bye\r\n--=20\r\nTel: 1\r\n=C5=81ukasz No=\r\nwak"),
+            Whole,
+        ),
+        (mail("iso-8859-2", "Hi =A3ukasz Nowak,"), Whole),
+        (
+            "From: =?iso-8859-2?Q?=A3ukasz_?=\r\n =?UTF-8?B?Tm93YWs=?= <a@b.pl>".to_owned(),
+            Whole,
+        ),
+        (mail("utf-8", "Hi J=C3=BCrgen"), Absent),
+        (mail("utf-8", "Hi =A3ukasz Nowak"), Unreadable),
+        ("From: =?x-unknown?Q?=A3ukasz?=".to_owned(), Unreadable),
+    ] {
+        let in_base64 = base64::engine::general_purpose::STANDARD.encode(&mail);
+        let in_form: String = url::form_urlencoded::byte_serialize(mail.as_bytes()).collect();
+        for (headers, body) in [
+            (&[][..], mail.clone()),
+            (
+                &[],
+                json!({"Message": json!({"content": mail}).to_string()}).to_string(),
+            ),
+            (&[], json!({"raw": in_base64}).to_string()),
+            (&FORM, format!("body-mime={in_form}&a=1")),
+        ] {
+            assert_eq!(
+                search("Łukasz Nowak", headers, body.as_bytes()),
+                expected,
+                "{body}"
+            );
+        }
+    }
 }

@@ -15,6 +15,7 @@ use crate::event_log::store::events::{self, EventRow};
 use crate::event_log::titles::Titles;
 use crate::events::EventFilter;
 use crate::events::feed::{LiveUpdate, updates_since};
+use crate::events::search::Judgement;
 use crate::http::error::Error;
 use crate::http::{Query, RequestContext, Response};
 use crate::sources::store::sources::SourceHead;
@@ -434,7 +435,7 @@ impl EventStream {
         let filter = self.filter.clone();
         let (_permit, db) = connect_with_permit(&self.context.state).await?;
         let day = Day::containing(row.received_at);
-        let max_body_bytes = if filter.search.needs_body() {
+        let max_body_bytes = if filter.search.needs_body(row.event_type.as_deref()) {
             i64::MAX
         } else {
             0
@@ -449,8 +450,9 @@ impl EventStream {
 
         // Parsing a large body takes a while, which must not delay other requests.
         let row = row.clone();
-        let matches =
-            tokio::task::spawn_blocking(move || filter.matches(&row, &filter_input(&event)));
+        let matches = tokio::task::spawn_blocking(move || {
+            filter.judge(&row, &filter_input(&event)) == Judgement::Match
+        });
         Ok(matches.await.unwrap_or(false))
     }
 

@@ -166,6 +166,7 @@ pub(crate) async fn list(
         .as_ref()
         .map(|position| paging::link(&context, &cursor_key(position)));
     let searched_to = page.next.map(|position| Timestamp(position.at));
+    let unreadable = page.unjudged;
     let items = page.rows.into_iter().map(|(row, deliveries)| EventSummary {
         summary: titles.get(&row.source, row.sequence).map(Title::text),
         ..summary(&context, &row, deliveries)
@@ -178,6 +179,7 @@ pub(crate) async fn list(
         page,
         hints,
         searched_to,
+        unreadable,
     }))
 }
 
@@ -371,7 +373,7 @@ async fn excluding_subscriptions(
         let exclusion = exclusions.get(&subscription.id)?;
         Some(ExcludedSubscription {
             condition: exclusion.to_string(),
-            unreadable: exclusion.is_undecided(),
+            unreadable: exclusion.unreadable.is_some(),
             subscription_id: subscription.id,
             subscription_name: subscription.settings.name,
         })

@@ -3,7 +3,7 @@
 //! `postings.rs` explains blocks and entries.
 
 use super::bursts::BurstDetector;
-use super::postings::{Postings, block_end};
+use super::postings::{BLOCK, Postings, block_end};
 use crate::event_log::store::events::SequenceRange;
 use crate::events::search;
 use crate::events::store::index::{self, Table};
@@ -30,6 +30,9 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 /// While the indexer is behind, it pauses for this multiple of the time that it has worked. It thus
 /// takes at most a fifth of one processor, and leaves the rest to ingest.
 const REST_FACTOR: u32 = 4;
+/// How often to look for blocks that an earlier release has indexed. During an upgrade, it may still
+/// be writing them.
+const OUTDATED_EVERY: Duration = Duration::from_mins(10);
 
 /// Runs until shutdown.
 pub(crate) async fn run(state: AppState, target: DatabaseTarget, shutdown: CancellationToken) {
@@ -56,6 +59,10 @@ pub(crate) async fn run(state: AppState, target: DatabaseTarget, shutdown: Cance
 async fn keep_indexing(state: &AppState, target: &DatabaseTarget) -> Result<(), StoreError> {
     let db = connect(target, &ConnectionOptions::service("hooks-inspector index")).await?;
     let mut bursts = BurstDetector::new(Instant::now());
+    let mut outdated = OutdatedBlocks {
+        blocks: Vec::new(),
+        next_look: Instant::now(),
+    };
 
     loop {
         let backlogs = index::backlogs(&db).await?;
@@ -80,9 +87,83 @@ async fn keep_indexing(state: &AppState, target: &DatabaseTarget) -> Result<(), 
 
         if !has_more {
             bursts.caught_up();
-            tokio::time::sleep(POLL_EVERY).await;
+            outdated.renew_for_a_while(state, &db).await?;
         }
     }
+}
+
+/// The blocks that an earlier release has indexed, which read some bodies differently. Searches use
+/// each of them until it is replaced.
+struct OutdatedBlocks {
+    /// Each block's source and end. The newest of a source come last.
+    blocks: Vec<(String, i64)>,
+    next_look: Instant,
+}
+
+impl OutdatedBlocks {
+    /// Indexes blocks again, or waits, for at least [`POLL_EVERY`].
+    async fn renew_for_a_while(
+        &mut self,
+        state: &AppState,
+        db: &Connection,
+    ) -> Result<(), StoreError> {
+        let until = Instant::now() + POLL_EVERY;
+        if self.blocks.is_empty() && Instant::now() >= self.next_look {
+            self.next_look = Instant::now() + OUTDATED_EVERY;
+            for head in sources::store::sources::heads(db).await? {
+                let ends = index::outdated_blocks(db, &head.source).await?;
+                self.blocks
+                    .extend(ends.into_iter().map(|end| (head.source.clone(), end)));
+            }
+        }
+
+        while Instant::now() < until
+            && let Some((source, end)) = self.blocks.last()
+        {
+            let started_at = Instant::now();
+            if !transaction(db, renew_block(state, db, source, *end)).await? {
+                break;
+            }
+            self.blocks.pop();
+            tokio::time::sleep(started_at.elapsed() * REST_FACTOR).await;
+        }
+        tokio::time::sleep_until(until.into()).await;
+        Ok(())
+    }
+}
+
+/// Replaces an outdated block. Returns false if another process is writing to the index.
+async fn renew_block(
+    state: &AppState,
+    db: &Connection,
+    source: &str,
+    end: i64,
+) -> Result<bool, StoreError> {
+    if !index::try_lock(db).await? {
+        return Ok(false);
+    }
+
+    if index::forget_outdated(db, source, end).await? {
+        let locations = locations(state, db, source).await?;
+        let mut range = SequenceRange::new(source, end - BLOCK + 1..=end);
+        while index_block(db, &Table::ALL, range.clone(), &locations).await? {
+            range.after = index::indexed_words(db, source, end).await?;
+        }
+    }
+    Ok(true)
+}
+
+/// Where the source's credentials are or have been.
+async fn locations(
+    state: &AppState,
+    db: &Connection,
+    source: &str,
+) -> Result<Locations, StoreError> {
+    let mut locations = sources::store::sources::source_locations(db, source).await?;
+    if let Some(scheme) = state.current().schemes.get(source) {
+        locations.extend(&scheme.locations);
+    }
+    Ok(locations)
 }
 
 /// Indexes the next new events of a source, or else an older block that lacks its words. Returns
@@ -97,10 +178,7 @@ async fn index_source(state: &AppState, db: &Connection, source: &str) -> Result
         return Ok(false);
     };
 
-    let mut locations = sources::store::sources::source_locations(db, source).await?;
-    if let Some(scheme) = state.current().schemes.get(source) {
-        locations.extend(&scheme.locations);
-    }
+    let locations = locations(state, db, source).await?;
     let fill = async |tables: &'static [Table], after: i64, last: i64| {
         let range = SequenceRange::new(source, after + 1..=last);
         index_block(db, tables, range, &locations).await

@@ -8,14 +8,15 @@ pub mod indexer;
 pub mod lookup;
 pub mod postings;
 mod query;
+#[cfg(test)]
+mod reference;
 mod terms;
 
 pub use postings::Term;
-pub use query::{Search, TermClause, search_for};
+pub use query::{Judgement, Search, TermClause, search_for};
 pub use terms::{PARTIAL, event_terms};
 
-use hooks_filter::{Document, EventParts, WalkLimits};
-use hooks_verify::Locations;
+use hooks_filter::WalkLimits;
 
 /// Maximum size of an indexed body, in bytes. An event whose body is longer or exceeds
 /// `INDEX_LIMITS` is marked as [`PARTIAL`], and is a candidate in every search of bodies.
@@ -26,21 +27,3 @@ const INDEX_LIMITS: WalkLimits = WalkLimits {
     depth: 64,
     cost: 16 * MAX_INDEXED_BODY as usize,
 };
-
-/// Passes the event to `read` with the credentials in its headers and query masked. Otherwise
-/// `query.key^=a` would reveal an API key, one character at a time.
-fn with_masked<T>(
-    event: &EventParts<'_>,
-    locations: &Locations,
-    read: impl FnOnce(&EventParts<'_>, &Document) -> T,
-) -> T {
-    let target = locations.masked_target(event.target);
-    let headers = locations.masked_headers(event.target, event.headers);
-    let masked = EventParts {
-        target: target.as_bytes(),
-        headers: &headers,
-        ..event.clone()
-    };
-
-    read(&masked, &Document::event(&masked))
-}

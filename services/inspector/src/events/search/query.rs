@@ -2,13 +2,15 @@
 //! the syntax, in which a *bare value* is one without a field, such as `cus_123`.
 
 use super::postings::Term;
-use super::terms::{bare_term, field_term, header_term, key_term, word_term};
-use super::with_masked;
+use super::terms::{
+    UNKNOWN_TYPE, UNREADABLE_BODY, bare_term, field_term, header_term, key_term, word_term,
+};
 use crate::events::store::index::Table;
 use hooks_core::FieldError;
+use hooks_core::event::search::with_searchable;
 use hooks_filter::{
-    EventParts, EventSearch, FieldTest, Filter, Operator, RequiredContent, RequiredField,
-    SearchableEvent, ShortForm, Term as Condition, split_types, write_value,
+    Ambiguity, Decision, EventParts, EventSearch, FieldTest, Filter, Operator, RequiredContent,
+    RequiredField, ShortForm, Term as Condition, split_types, write_value,
 };
 use hooks_verify::Locations;
 
@@ -34,6 +36,21 @@ pub struct Search {
     /// The condition for a pattern of event types, or a list of them.
     types: EventSearch,
     clauses: Vec<TermClause>,
+    /// Whether the index may rule out the events on which the conditions can't decide.
+    skips_unreadable: bool,
+    /// The meanings of the conditions, if an event must match in both.
+    ambiguity: Option<Ambiguity>,
+}
+
+/// What a search makes of an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Judgement {
+    Match,
+    /// It matches only because it lacks a negated field. See [`Search::refusing_ambiguity`].
+    Ambiguous,
+    /// It may match, but a condition cannot read its body.
+    Unreadable,
+    Excluded,
 }
 
 impl Search {
@@ -57,6 +74,29 @@ impl Search {
         self.with_clauses()
     }
 
+    /// For erasures and replays: makes a selection fail if an event would belong to it only because
+    /// it lacks a negated field.
+    pub fn refusing_ambiguity(mut self) -> Self {
+        self.ambiguity = Ambiguity::of_search(&self.query);
+        self
+    }
+
+    /// The meanings of the conditions, if the search refuses to choose.
+    pub fn ambiguity(&self) -> Option<&Ambiguity> {
+        self.ambiguity.as_ref()
+    }
+
+    /// The same search, which no longer looks for events on which it can't decide.
+    pub fn skipping_unreadable(mut self) -> Self {
+        self.skips_unreadable = true;
+        self.with_clauses()
+    }
+
+    /// Whether the search looks for events on which it can't decide, to name them.
+    pub fn finds_unreadable(&self) -> bool {
+        !self.skips_unreadable && self.query.filter().is_some()
+    }
+
     /// Derives `clauses` from the other fields.
     fn with_clauses(mut self) -> Self {
         let one = |table, term, may_be_in_body| TermClause {
@@ -75,15 +115,16 @@ impl Search {
             clauses.extend(words.map(|word| one(Table::Words, word_term(word), true)));
         }
 
-        let filters = [self.query.filter(), self.types.filter()];
-        let requirements = filters.into_iter().flatten().flat_map(Filter::requirements);
-        clauses.extend(requirements.filter_map(|fields| {
-            Some(TermClause {
-                table: Table::Values,
-                terms: fields.iter().map(required_term).collect::<Option<_>>()?,
-                may_be_in_body: fields.iter().any(|field| field.path[0] == "body"),
-            })
-        }));
+        for (search, finds_unreadable) in
+            [(&self.query, self.finds_unreadable()), (&self.types, false)]
+        {
+            let requirements = search
+                .filter()
+                .map(Filter::requirements)
+                .unwrap_or_default();
+            let of_fields = |fields: &Vec<RequiredField>| field_clause(fields, finds_unreadable);
+            clauses.extend(requirements.iter().filter_map(of_fields));
+        }
 
         clauses.truncate(MAX_CLAUSES);
         self.clauses = clauses;
@@ -119,7 +160,7 @@ impl Search {
         self.keys.is_empty() && !self.needs_event()
     }
 
-    /// Whether the event's content is needed, so that [`Search::matches`] must decide instead of
+    /// Whether the event's content is needed, so that [`Search::judge`] must decide instead of
     /// [`Search::has_keys`].
     pub fn needs_event(&self) -> bool {
         !self.query.is_empty() || !self.types.is_empty()
@@ -140,16 +181,11 @@ impl Search {
         &self.clauses
     }
 
-    /// Whether [`Search::matches`] looks at the body.
-    pub fn needs_body(&self) -> bool {
-        self.query.needs_body()
-    }
-
-    /// Whether a condition is about the body, and so could be used to guess a credential there.
-    /// Bare values don't count, because they never match a field with a credential.
-    pub fn tests_body(&self) -> bool {
-        let filters = [self.query.filter(), self.types.filter()];
-        filters.into_iter().flatten().any(Filter::needs_body)
+    /// Whether [`Search::judge`] looks at the body of an event with this type. A missing type may
+    /// be in a broken body.
+    pub fn needs_body(&self, event_type: Option<&str>) -> bool {
+        let needs_type = self.query.filter().is_some_and(Filter::needs_type);
+        self.query.needs_body() || (needs_type && event_type.is_none())
     }
 
     /// Whether every key is one of these ids and types.
@@ -160,28 +196,44 @@ impl Search {
             .all(|key| ids.contains(&key.as_str()) || is_type(key))
     }
 
-    /// Whether the event with these ids matches. `locations` names the credentials that the search
-    /// must not see.
-    pub fn matches(&self, ids: &[&str], event: &EventParts<'_>, locations: &Locations) -> bool {
+    /// Applies the search to the event with these ids. `locations` names the credentials that the
+    /// search must not see.
+    pub fn judge(&self, ids: &[&str], event: &EventParts<'_>, locations: &Locations) -> Judgement {
         if !self.has_keys(ids, event.event_type) {
-            return false;
+            return Judgement::Excluded;
         }
         if !self.needs_event() {
-            return true;
+            return Judgement::Match;
         }
 
-        let fields = locations.credential_fields();
-        let is_credential = &|name: &str| fields.contains(name);
-        with_masked(event, locations, |_, document| {
-            let event = SearchableEvent {
-                ids,
-                document,
-                is_credential,
-                has_credential_in_body: locations.has_credential_in_body(),
-            };
-            self.types.matches(&event) && self.query.matches(&event)
+        with_searchable(ids, event, locations, |event, _| {
+            if !self.types.decide(event).is_match() {
+                return Judgement::Excluded;
+            }
+            let concerns = |ambiguity: &Ambiguity| ambiguity.concerns(event.document);
+            match self.query.decide(event) {
+                Decision::Match if self.ambiguity().is_some_and(concerns) => Judgement::Ambiguous,
+                Decision::Match => Judgement::Match,
+                Decision::Unreadable(_) => Judgement::Unreadable,
+                Decision::Excluded => Judgement::Excluded,
+            }
         })
     }
+}
+
+/// The clause for an event that has one of these fields. None if the index doesn't know them all.
+fn field_clause(fields: &[RequiredField], finds_unreadable: bool) -> Option<TermClause> {
+    let is_about = |member: &str| fields.iter().any(|field| field.path[0] == member);
+
+    let mut terms: Vec<Term> = fields.iter().map(required_term).collect::<Option<_>>()?;
+    for (member, mark) in [("body", UNREADABLE_BODY), ("type", UNKNOWN_TYPE)] {
+        terms.extend((finds_unreadable && is_about(member)).then_some(mark));
+    }
+    Some(TermClause {
+        table: Table::Values,
+        terms,
+        may_be_in_body: is_about("body"),
+    })
 }
 
 /// Whether `name` is the type of an event, or one of its types if it has several.
@@ -293,7 +345,7 @@ mod tests {
         ] {
             let search = Search::parse(query).expect(query);
             assert_eq!(
-                search.matches(&ids, &event, &locations),
+                search.judge(&ids, &event, &locations) == Judgement::Match,
                 expected,
                 "{query}"
             );
@@ -328,12 +380,12 @@ mod tests {
 
         assert_eq!(
             terms(format!("[{}1]", "{\"a\":1},".repeat(100_000)).into()),
-            [PARTIAL]
+            [PARTIAL, UNKNOWN_TYPE]
         );
 
         let wide = terms(format!("{:?}", (0..5_000).collect::<Vec<_>>()).into());
         assert!(wide.contains(&bare_term("4999")) && !wide.contains(&PARTIAL));
-        assert_eq!(terms(b"\xff{".to_vec()).len(), 0);
+        assert_eq!(terms(b"\xff{".to_vec()), [UNREADABLE_BODY]);
     }
 
     #[test]

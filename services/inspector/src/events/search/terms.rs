@@ -1,8 +1,9 @@
 //! The search index's keys (*terms*): hashes of a word, of a value, of a header or field name, or of both.
 
 use super::postings::{FIRST_HASH, Term};
-use super::{INDEX_LIMITS, MAX_INDEXED_BODY, with_masked};
+use super::{INDEX_LIMITS, MAX_INDEXED_BODY};
 use crate::events::store::index::Table;
+use hooks_core::event::search::with_searchable;
 use hooks_filter::{Document, EventParts, SearchableEvent, fold_case, split_types};
 use hooks_verify::Locations;
 use siphasher::sip::SipHasher13;
@@ -11,6 +12,10 @@ use std::hash::Hasher;
 
 /// Marks an event whose body is not indexed completely.
 pub const PARTIAL: Term = 0;
+/// Marks an event on whose body no condition can decide.
+pub const UNREADABLE_BODY: Term = 1;
+/// Marks an event that has no type, and a body that is or may be broken.
+pub const UNKNOWN_TYPE: Term = 2;
 
 /// An `f64` represents every integer of up to this many digits exactly.
 const MAX_EXACT_DIGITS: usize = 15;
@@ -83,14 +88,12 @@ pub fn event_terms(
     has_body: bool,
     locations: &Locations,
 ) -> Vec<Vec<Term>> {
-    let credential_fields = locations.credential_fields();
-    with_masked(event, locations, |event, document| {
+    with_searchable(ids, event, locations, |whole, event| {
+        let document = whole.document;
         let indexes_body = has_body && document.body_bytes() as i64 <= MAX_INDEXED_BODY;
         let searchable = SearchableEvent {
-            ids,
-            document,
-            is_credential: &|name| !indexes_body || credential_fields.contains(name),
-            has_credential_in_body: locations.has_credential_in_body(),
+            is_credential: &|name| !indexes_body || (whole.is_credential)(name),
+            ..*whole
         };
 
         let of_table = |table: &Table| {
@@ -103,6 +106,10 @@ pub fn event_terms(
                 Table::Values => {
                     searchable.each_whole_value(&mut |value| terms.push(bare_term(value)));
                     add_keys_and_headers(ids, event, &mut terms);
+                    if event.event_type.is_none() && (!indexes_body || document.has_unknown_type())
+                    {
+                        terms.push(UNKNOWN_TYPE);
+                    }
                     indexes_body && add_fields(document, &mut terms)
                 }
             };
@@ -134,6 +141,10 @@ fn add_keys_and_headers(ids: &[&str], event: &EventParts<'_>, terms: &mut Vec<Te
 
 /// Adds the terms of the body's fields. Returns false if it has left some out.
 fn add_fields(document: &Document, terms: &mut Vec<Term>) -> bool {
+    if !document.has_body() && document.unreadable().is_some() {
+        terms.push(UNREADABLE_BODY);
+    }
+
     document.each_value(INDEX_LIMITS, &mut |path, value| {
         terms.push(field_term(path, None));
         terms.extend(value.map(|value| field_term(path, Some(value))));

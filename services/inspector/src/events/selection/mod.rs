@@ -16,7 +16,7 @@ pub use sequences::Sequences;
 
 use crate::event_log::schemes::Schemes;
 use crate::event_log::store::events::{self, EventRow, ListPosition, SubscriptionChoice};
-use crate::events::search::Search;
+use crate::events::search::{Judgement, Search};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::sources::visible_sources;
@@ -67,21 +67,21 @@ impl EventFilter {
         self.order.unwrap_or(Order::NewestFirst)
     }
 
-    /// Whether the search finds the event. `event` has the headers and the body of `row`.
-    pub fn matches(&self, row: &EventRow, event: &EventParts<'_>) -> bool {
+    /// Applies the search to an event. `event` has the headers and the body of `row`.
+    pub fn judge(&self, row: &EventRow, event: &EventParts<'_>) -> Judgement {
         if row.erased_at.is_some() || !self.may_search(&row.source) {
-            return false;
+            return Judgement::Excluded;
         }
 
         let locations = self.schemes.locations(&row.source);
-        self.search.matches(&row.ids(), event, &locations)
+        self.search.judge(&row.ids(), event, &locations)
     }
 
     /// Whether the search may be applied to this source. Otherwise `body.clientState^=a` would
     /// reveal a credential, one character at a time.
     pub fn may_search(&self, source: &str) -> bool {
         self.reads_credentials
-            || !self.search.tests_body()
+            || !self.search.query().tests_body()
             || !self.schemes.locations(source).has_credential_in_body()
     }
 

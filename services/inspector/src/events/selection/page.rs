@@ -5,8 +5,10 @@ use super::sequences::Sequences;
 use super::{EventFilter, states};
 use crate::event_log::store::days::{self, MAX_DAYS};
 use crate::event_log::store::events::{self, DayFilter, EventRow, ListPosition, SearchHit};
+use crate::events::search::Judgement;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
+use hooks_core::api::Unjudged;
 use hooks_core::event::decode_headers;
 use hooks_core::timing::day::Day;
 use hooks_inspector_api::events::DeliverySummary;
@@ -31,10 +33,36 @@ const BATCH_ROWS: usize = 200;
 pub struct EventPage {
     pub rows: Vec<(EventRow, DeliverySummary)>,
     pub next: Option<ListPosition>,
+    /// The events on which the search can't decide. The next page may name the last ones again.
+    pub unjudged: Unjudged,
 }
 
 /// Reads one page of the events that the filter selects.
 pub(crate) async fn list(
+    db: &Connection,
+    visible: &VisibleSources,
+    filter: &EventFilter,
+) -> Result<EventPage, Error> {
+    let mut page = read(db, visible, filter).await?;
+
+    // Once enough unreadable events are named, the index rules the others out. Otherwise a source
+    // that sends XML would use up every page of every search.
+    if page.unjudged.is_full() && page.rows.len() < filter.limit && page.next.is_some() {
+        let rest = EventFilter {
+            search: filter.search.clone().skipping_unreadable(),
+            below: page.next,
+            limit: filter.limit - page.rows.len(),
+            ..filter.clone()
+        };
+        let rest = read(db, visible, &rest).await?;
+        page.rows.extend(rest.rows);
+        page.next = rest.next;
+    }
+    Ok(page)
+}
+
+/// Reads until the page is full, its limits are reached, or it names enough unreadable events.
+async fn read(
     db: &Connection,
     visible: &VisibleSources,
     filter: &EventFilter,
@@ -55,6 +83,7 @@ pub(crate) async fn list(
         filter: Arc::new(filter.clone()),
         page: EventPage::default(),
         checked: 0,
+        ambiguous: Vec::new(),
         started_at: Instant::now(),
     };
     for (number, day) in days.into_iter().enumerate() {
@@ -140,13 +169,19 @@ struct PageReader<'a> {
     filter: Arc<EventFilter>,
     page: EventPage,
     checked: usize,
+    /// The matches that are [`Judgement::Ambiguous`].
+    ambiguous: Vec<ListPosition>,
     started_at: Instant,
 }
 
 impl PageReader<'_> {
     fn is_over_budget(&self) -> bool {
+        let has_named_enough =
+            self.filter.search.finds_unreadable() && self.page.unjudged.is_full();
         self.filter.has_conditions()
-            && (self.checked >= SCAN_LIMIT || self.started_at.elapsed() > SCAN_TIME)
+            && (self.checked >= SCAN_LIMIT
+                || self.started_at.elapsed() > SCAN_TIME
+                || has_named_enough)
     }
 
     /// Adds the matches among a day's candidates to the page. If the page is full or enough events
@@ -211,7 +246,8 @@ impl PageReader<'_> {
     /// Applies the search to as many of these events as memory and time allow. Returns their number
     /// and the matches.
     async fn search(&mut self, rows: &[EventRow]) -> Result<(usize, Vec<EventRow>), Error> {
-        let with_bodies = self.filter.search.needs_body();
+        let needs_body = |row: &EventRow| self.filter.search.needs_body(row.event_type.as_deref());
+        let with_bodies = rows.iter().any(needs_body);
 
         // Time spent waiting for the permit doesn't count against this search's time limit.
         let waiting_since = Instant::now();
@@ -228,14 +264,36 @@ impl PageReader<'_> {
         let deadline = self.started_at + SCAN_TIME;
 
         // Parsing a large body takes a while, which must not delay other requests.
-        let task = tokio::task::spawn_blocking(move || keep_matches(&filter, hits, deadline));
-        let (matches, stopped_at) = task.await.map_err(|_| Error::Internal)?;
+        let task = tokio::task::spawn_blocking(move || judge(&filter, hits, deadline));
+        let (judged, stopped_at) = task.await.map_err(|_| Error::Internal)?;
+
+        let mut matches = Vec::new();
+        for (row, judgement) in judged {
+            if judgement == Judgement::Ambiguous {
+                self.ambiguous.push(row.position());
+            }
+            if judgement != Judgement::Unreadable {
+                matches.push(row);
+            } else if self.page.rows.len() + matches.len() <= self.filter.limit
+                || self.filter.needs_deliveries()
+            {
+                self.page.unjudged.add(&row.source, row.sequence);
+            }
+        }
 
         let last = stopped_at.and_then(|at| rows.iter().position(|row| row.position() == at));
         Ok((last.map_or(rows.len(), |last| last + 1), matches))
     }
 
     async fn finish(mut self) -> Result<EventPage, Error> {
+        let mut rows = self.page.rows.iter().map(|(row, _)| row);
+        if let Some(ambiguity) = self.filter.search.ambiguity()
+            && let Some(row) = rows.find(|row| self.ambiguous.contains(&row.position()))
+        {
+            let event = format!("{}/{}", row.source, row.sequence);
+            return Err(Error::invalid(ambiguity.refusal(event)));
+        }
+
         if !self.filter.needs_deliveries() && !self.filter.without_deliveries {
             add_summaries(self.db, &self.filter, &mut self.page.rows).await?;
         }
@@ -260,22 +318,23 @@ async fn add_summaries(
     Ok(())
 }
 
-/// Keeps the events that the search finds. If it stops at the deadline, it also returns the last
-/// event that it has checked.
-fn keep_matches(
+/// Keeps the events that the search doesn't exclude. If it stops at the deadline, it also returns the
+/// last event that it has checked.
+fn judge(
     filter: &EventFilter,
     hits: Vec<SearchHit>,
     deadline: Instant,
-) -> (Vec<EventRow>, Option<ListPosition>) {
-    let mut matches = Vec::new();
+) -> (Vec<(EventRow, Judgement)>, Option<ListPosition>) {
+    let mut kept = Vec::new();
     for hit in hits {
         let headers = decode_headers(&hit.headers);
-        if filter.matches(&hit.row, &hit.filter_input(&headers)) {
-            matches.push(hit.row.clone());
+        let judgement = filter.judge(&hit.row, &hit.filter_input(&headers));
+        if judgement != Judgement::Excluded {
+            kept.push((hit.row.clone(), judgement));
         }
         if Instant::now() > deadline {
-            return (matches, Some(hit.row.position()));
+            return (kept, Some(hit.row.position()));
         }
     }
-    (matches, None)
+    (kept, None)
 }

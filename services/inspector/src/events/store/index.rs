@@ -125,7 +125,7 @@ hooks_postgres::statements! {
     /// Adds a piece, or the slices of a block.
     ADD =
         "insert into hooks_relay.search_terms (source, slice, last_sequence, terms, format)
-         select $source, slice, $last, terms, 3
+         select $source, slice, $last, terms, 4
          from unnest($slices::smallint[], $terms::bytea[]) as new_row (slice, terms)
          on conflict do nothing";
 
@@ -146,6 +146,27 @@ hooks_postgres::statements! {
     FINISH_BLOCK =
         "delete from hooks_relay.search_words
          where source = $source and slice = -2 and last_sequence = $last";
+
+    /// The blocks that an earlier release has indexed, by their ends, oldest first.
+    OUTDATED =
+        "select distinct last_sequence | 1023 as block_end from hooks_relay.search_terms
+         where source = $source and slice in (-1, 0) and format < 4 order by block_end";
+
+    /// Removes a block from both tables, if an earlier release has indexed any of it.
+    FORGET_OUTDATED =
+        "with outdated as materialized (
+             select from hooks_relay.search_terms
+             where source = $source and slice in (-1, 0) and format < 4
+                 and last_sequence >= $first and last_sequence <= $last),
+         words as (
+             delete from hooks_relay.search_words
+             where source = $source and slice = any(array(select generate_series(-2, 63)::smallint))
+                 and last_sequence >= $first and last_sequence <= $last
+                 and exists (select from outdated))
+         delete from hooks_relay.search_terms
+         where source = $source and slice = any(array(select generate_series(-1, 63)::smallint))
+             and last_sequence >= $first and last_sequence <= $last
+             and exists (select from outdated)";
 
     /// All pieces and slices of a source between two sequences.
     BLOCK_PARTS =
@@ -218,6 +239,27 @@ pub(crate) async fn finish_block(
 ) -> Result<(), StoreError> {
     db.run(query!(FINISH_BLOCK { source, last })).await?;
     Ok(())
+}
+
+/// The ends of a source's blocks that an earlier release has indexed, oldest first.
+pub(crate) async fn outdated_blocks(db: &Connection, source: &str) -> Result<Vec<i64>, StoreError> {
+    let rows = db.rows(query!(OUTDATED { source })).await?;
+    Ok(rows.iter().map(|row| row.get("block_end")).collect())
+}
+
+/// Removes the outdated block that ends at `last`. Returns false if it is up to date or gone.
+pub(crate) async fn forget_outdated(
+    db: &Connection,
+    source: &str,
+    last: i64,
+) -> Result<bool, StoreError> {
+    let first = block_start(last);
+    let query = query!(FORGET_OUTDATED {
+        source,
+        first,
+        last
+    });
+    Ok(db.run(query).await? > 0)
 }
 
 /// The data of an event that the index needs.

@@ -6,6 +6,7 @@ use super::subscriptions::{
 };
 use crate::http::error::Error;
 use crate::http::{Json, RequestContext};
+use crate::push::filter::NewMeaning;
 use crate::push::subscriptions::batch::{self, BatchError, CONCURRENT_STEPS, Step};
 use crate::push::subscriptions::{CreatedSubscription, check_start, waiting};
 use crate::push::{SettingsContext, filter, settings_context, subscriptions};
@@ -301,6 +302,7 @@ async fn add_warnings(
     result: &mut ApplyResult,
 ) -> Result<(), Error> {
     let mut new_filters: BTreeMap<String, Vec<(usize, Filter)>> = BTreeMap::new();
+    let mut new_meanings: BTreeMap<String, Vec<NewMeaning>> = BTreeMap::new();
     let mut updates = Vec::new();
     for (index, step) in checked.iter().enumerate() {
         let Ok(step) = step else { continue };
@@ -317,8 +319,15 @@ async fn add_warnings(
             && let Some(edited) = step.edited()
             && !step.changed().is_empty()
         {
-            if edited.settings.r#where != before.settings.r#where {
+            let (stored, new) = (&before.settings.r#where, &edited.settings.r#where);
+            if new != stored {
                 add_filter(&edited.source, &edited.settings);
+            }
+            if let Some(meaning) = NewMeaning::of(index, stored.as_ref(), new.as_ref()) {
+                new_meanings
+                    .entry(edited.source.clone())
+                    .or_default()
+                    .push(meaning);
             }
             updates.push((index, before, edited, step.changed()));
         }
@@ -346,6 +355,12 @@ async fn add_warnings(
         }
         step.warnings
             .extend(change_warnings(context, before, &edited, changed));
+    }
+
+    for (source, meanings) in new_meanings {
+        for meaning in NewMeaning::compare(context, &source, meanings).await? {
+            result.steps[meaning.index].warnings.push(meaning.warning());
+        }
     }
     Ok(())
 }

@@ -493,8 +493,13 @@ pub(crate) async fn show(context: RequestContext) -> Result<Json<Subscription>, 
 pub(crate) async fn change(
     context: &RequestContext,
     settings: &Map<String, Value>,
+    accept_loss: bool,
 ) -> Result<UpdatedSubscription, Error> {
-    change_or_check(context, settings, &UpdateSubscriptionQuery::default()).await
+    let query = UpdateSubscriptionQuery {
+        dry_run: false,
+        accept_loss,
+    };
+    change_or_check(context, settings, &query).await
 }
 
 /// Fails if [`change`] would reject the settings. Saves nothing.
@@ -502,12 +507,11 @@ pub(crate) async fn check(
     context: &RequestContext,
     settings: &Map<String, Value>,
 ) -> Result<(), Error> {
-    change_or_check(
-        context,
-        settings,
-        &UpdateSubscriptionQuery { dry_run: true },
-    )
-    .await?;
+    let query = UpdateSubscriptionQuery {
+        dry_run: true,
+        accept_loss: false,
+    };
+    change_or_check(context, settings, &query).await?;
     Ok(())
 }
 
@@ -541,7 +545,12 @@ async fn change_or_check(
     let mut updated = if query.dry_run {
         subscriptions::dry_run(&db, &editor, &before, settings).await?
     } else {
-        subscriptions::update(&db, &editor, &before.id, settings).await?
+        let on_loss = if query.accept_loss {
+            subscriptions::OnLoss::Accept
+        } else {
+            subscriptions::OnLoss::Refuse
+        };
+        subscriptions::update(&db, &editor, &before.id, settings, on_loss).await?
     };
     // If each request held two connections, the pool could deadlock.
     drop(db);

@@ -22,26 +22,25 @@ pub struct Payload {
 impl Payload {
     pub fn decode(format_headers: &[Header], body: &Bytes) -> Result<Self, ScriptError> {
         let format = BodyFormat::from_headers(format_headers);
-        let body = format.decompress(body).map_err(|reason| match reason {
+        let unreadable = |reason| match reason {
             UnreadableBody::TooLarge => ScriptError::body_too_large(),
             _ => ScriptError::new(
                 ErrorKind::Body,
                 format!("scripts cannot read the body: {reason}"),
             ),
-        })?;
+        };
+        let body = format.decompress(body).map_err(unreadable)?;
         if body.len() > MAX_BODY_BYTES {
             return Err(ScriptError::body_too_large());
         }
 
-        let json = format.json(&body);
-        let is_json = json.is_some();
-        let bytes = json.unwrap_or_else(|| format.text(&body));
-        let text = String::from_utf8(bytes.into()).map_err(|_| {
-            ScriptError::new(
-                ErrorKind::Body,
-                "scripts cannot read the body: it is not UTF-8",
-            )
-        })?;
+        let (bytes, is_json) = match format.parse(&body) {
+            Ok(Some(json)) => (Some(json.into_text()), true),
+            Err(UnreadableBody::BrokenText) => (None, false),
+            Ok(None) | Err(_) => (format.text(&body), false),
+        };
+        let text = bytes.and_then(|bytes| String::from_utf8(bytes.into()).ok());
+        let text = text.ok_or_else(|| unreadable(UnreadableBody::BrokenText))?;
         Ok(Self { text, is_json })
     }
 

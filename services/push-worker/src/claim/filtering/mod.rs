@@ -659,7 +659,7 @@ fn compile_filter(json: &str) -> Option<Filter> {
 fn count_broken_bodies(page: &EventPage) -> u64 {
     page.events
         .iter()
-        .filter(|event| event.document.has_broken_body())
+        .filter(|event| event.document.unreadable().is_some())
         .count() as u64
 }
 

@@ -61,9 +61,15 @@ pub fn settings_of(order: Order) -> Value {
 
 pub async fn change(db: &Connection, settings: Value) {
     let changes = serde_json::from_value(settings).expect("settings");
-    subscriptions::update(db, &settings_context(), &subscription_id(), &changes)
-        .await
-        .expect("changed");
+    subscriptions::update(
+        db,
+        &settings_context(),
+        &subscription_id(),
+        &changes,
+        subscriptions::OnLoss::Accept,
+    )
+    .await
+    .expect("changed");
 }
 
 impl Operator {

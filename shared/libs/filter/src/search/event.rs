@@ -1,10 +1,10 @@
 //! The values of an event that a search may look at.
 
-use super::entities::decode_markup;
 use super::folding::Folding;
 use super::words::Words;
 use crate::document::Document;
 use crate::json::Json;
+use hooks_decode::escapes::Escapes;
 use std::cell::Cell;
 
 /// An event as a search sees it.
@@ -75,8 +75,15 @@ impl SearchableEvent<'_> {
                 Some(json) => self.each_inner_text(value, &json, visit),
                 None => visit(value),
             });
-        } else if !self.has_credential_in_body
-            && let Some(body) = self.document.body_text()
+        } else if !self.has_credential_in_body {
+            self.each_text_of_unreadable_body(visit);
+        }
+    }
+
+    fn each_text_of_unreadable_body(&self, visit: &mut dyn FnMut(&str) -> bool) {
+        if let Some(values) = self.document.readable_form_values() {
+            values.iter().all(|value| visit(value));
+        } else if let Some(body) = self.document.body_text()
             && let Ok(text) = std::str::from_utf8(&body)
         {
             visit(decode_markup(&body).as_deref().unwrap_or(text));
@@ -99,6 +106,15 @@ impl SearchableEvent<'_> {
         };
         json.root().each_scalar(&is_credential, visit) && (has_credential.get() || visit(text))
     }
+}
+
+/// The text of a body in XML or HTML, with its entities decoded. `None` for another body, or if it
+/// has no entities.
+pub(super) fn decode_markup(body: &[u8]) -> Option<String> {
+    if !body.trim_ascii_start().starts_with(b"<") {
+        return None;
+    }
+    Escapes::Html.decode(std::str::from_utf8(body).ok()?)
 }
 
 /// The JSON that a string holds.

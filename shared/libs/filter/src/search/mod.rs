@@ -1,23 +1,22 @@
 //! A search for stored events: a filter, bare values, or both.
 
-mod entities;
 mod event;
 mod folding;
 mod phrase;
 mod precheck;
 mod words;
 
-pub use entities::decode_entities;
 pub use event::SearchableEvent;
 pub use folding::Folding;
 pub use words::{is_in_word, is_mark, unspaced_script};
 
 use crate::error::FilterErrors;
-use crate::filter::Filter;
+use crate::filter::{Decision, Filter};
 use crate::required::{RequiredContent, RequiredField};
 use crate::short::{ShortForm, Term};
 use phrase::Phrase;
 use precheck::{Needle, Precheck};
+use serde::de::IgnoredAny;
 
 /// The most alternatives of one condition that the precheck looks for. Each costs a pass over the
 /// body, so with more of them, parsing is faster.
@@ -46,14 +45,14 @@ pub struct EventSearch {
 }
 
 impl EventSearch {
-    /// Reads the short form, with or without bare values, or a filter as JSON. An empty text
+    /// Reads the short form or a filter as JSON, each with or without bare values. An empty text
     /// matches every event. A term that is not a valid condition counts as a bare value.
     ///
     /// # Errors
     /// The text is too long or has `or`, or its conditions do not make a valid filter.
     pub fn parse(text: &str) -> Result<Self, FilterErrors> {
         if text.trim_start().starts_with('{') {
-            return Ok(Self::default().with_filter(Filter::parse(text)?));
+            return Self::parse_json(text);
         }
 
         let (terms, mistake) = ShortForm::parse_leniently(text)
@@ -79,6 +78,28 @@ impl EventSearch {
             search = search.with_filter(Filter::parse(&json)?);
         }
         Ok(search)
+    }
+
+    /// Reads a filter as JSON, and the bare values that follow it.
+    fn parse_json(text: &str) -> Result<Self, FilterErrors> {
+        let mut json = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+        let (json, rest) = match json.next() {
+            Some(Ok(_)) => text.split_at(json.byte_offset()),
+            _ => (text, ""),
+        };
+        let filter = Filter::parse(json)?;
+
+        let refusal = || FilterErrors::single("search", "only words can follow a filter in JSON");
+        if rest.trim_start().starts_with(['{', '}', ']', ',']) {
+            return Err(refusal());
+        }
+        let values = Self::parse(rest)?;
+        if values.filter.is_some() {
+            return Err(refusal());
+        }
+
+        let text = String::new();
+        Ok(Self { text, ..values }.with_filter(filter))
     }
 
     fn with_filter(mut self, filter: Filter) -> Self {
@@ -140,19 +161,25 @@ impl EventSearch {
         self.values.is_empty() && self.filter.is_none()
     }
 
-    /// Whether [`Self::matches`] may look at the body.
+    /// Whether [`Self::decide`] may look at the body.
     pub fn needs_body(&self) -> bool {
-        !self.values.is_empty() || self.filter.as_ref().is_some_and(Filter::needs_body)
+        !self.values.is_empty() || self.tests_body()
     }
 
-    /// Whether the event has all bare values and matches the filter.
-    pub fn matches(&self, event: &SearchableEvent<'_>) -> bool {
+    /// Whether a condition is about the body, and so could be used to guess a credential there.
+    /// Bare values don't count, because they never match a field with a credential.
+    pub fn tests_body(&self) -> bool {
+        self.filter.as_ref().is_some_and(Filter::needs_body)
+    }
+
+    /// Whether the event has all bare values, and what the filter makes of it.
+    pub fn decide(&self, event: &SearchableEvent<'_>) -> Decision {
         // The time of the precheck would reveal whether a text is a part of a credential.
-        self.matches_after(event, !event.has_credential_in_body)
+        self.decide_after(event, !event.has_credential_in_body)
     }
 
-    /// Like [`Self::matches`]. `may_precheck` changes only the speed, and never the result.
-    pub(crate) fn matches_after(&self, event: &SearchableEvent<'_>, may_precheck: bool) -> bool {
+    /// Like [`Self::decide`]. `may_precheck` changes only the speed, and never the result.
+    pub(crate) fn decide_after(&self, event: &SearchableEvent<'_>, may_precheck: bool) -> Decision {
         let mut missing: Vec<usize> = (0..self.values.len()).collect();
         if !missing.is_empty() {
             event.each_value_outside_body(&mut |candidate| {
@@ -161,15 +188,14 @@ impl EventSearch {
         }
 
         if may_precheck && self.fails_precheck(event, &missing) {
-            return false;
+            return Decision::Excluded;
         }
-        if let Some(filter) = &self.filter
-            && !filter.matches(event.document)
-        {
-            return false;
-        }
-        if missing.is_empty() {
-            return true;
+        let decision = match &self.filter {
+            Some(filter) => filter.decide(event.document),
+            None => Decision::Match,
+        };
+        if missing.is_empty() || decision == Decision::Excluded {
+            return decision;
         }
 
         let visit =
@@ -179,7 +205,11 @@ impl EventSearch {
         } else {
             event.each_body_text(visit);
         }
-        missing.is_empty()
+        if missing.is_empty() {
+            decision
+        } else {
+            Decision::Excluded
+        }
     }
 
     /// Removes the bare values that match `candidate` from `missing`, which has their positions.
@@ -208,13 +238,24 @@ impl EventSearch {
             return false;
         };
 
-        let decoded = entities::decode_markup(&text);
+        let decoded = event::decode_markup(&text);
         let body = Precheck::new(decoded.as_ref().map_or(&text[..], String::as_bytes));
         let of_values = missing.iter().flat_map(|at| &self.phrases[*at].needles);
         let lacks = |word: &Needle| !body.may_have(word);
-        of_values.take(MAX_ALTERNATIVES).any(lacks)
-            || (self.filter_words.iter()).any(|words| words.iter().all(lacks))
+        if of_values.take(MAX_ALTERNATIVES).any(lacks) {
+            return true;
+        }
+
+        // In an unreadable body, a missing word decides no condition.
+        let fails_filter = (self.filter_words.iter()).any(|words| words.iter().all(lacks));
+        fails_filter && is_json_container(&text)
     }
+}
+
+/// Whether the text is a valid JSON object or list. That is quicker to find out than to parse it.
+fn is_json_container(text: &[u8]) -> bool {
+    matches!(text.trim_ascii_start().first(), Some(b'{' | b'['))
+        && serde_json::from_slice::<IgnoredAny>(text).is_ok()
 }
 
 /// A folded word that a body with this field has, in the field's value or else in its name. None

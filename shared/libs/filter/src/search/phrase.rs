@@ -2,12 +2,15 @@
 
 use super::folding::Folding;
 use super::precheck::Needle;
-use super::words::Words;
+use super::words::{Words, is_punctuation};
 use std::ops::Range;
 
 /// A bare value, folded and divided into words.
 #[derive(Debug, Clone)]
 pub(super) struct Phrase {
+    /// With the punctuation around it, which an id can have.
+    whole: String,
+    /// Without that punctuation, unless it has nothing else.
     text: String,
     words: Vec<Range<usize>>,
     /// The same words, for the precheck.
@@ -16,13 +19,18 @@ pub(super) struct Phrase {
 
 impl Phrase {
     pub fn new(value: &str) -> Self {
-        let text = Folding::Strict.fold(value).trim().to_owned();
+        let whole = Folding::Strict.fold(value).trim().to_owned();
+        let text = match whole.trim_matches(|c: char| c == ' ' || is_punctuation(c)) {
+            "" => whole.clone(),
+            trimmed => trimmed.to_owned(),
+        };
         let words: Vec<_> = Words::of(&text).collect();
         let needles = words
             .iter()
             .map(|word| Needle::word(text[word.clone()].to_owned()));
         Self {
             needles: needles.collect(),
+            whole,
             text,
             words,
         }
@@ -34,7 +42,9 @@ impl Phrase {
 
     /// Whether the phrase is all of a folded text.
     pub fn equals(&self, folded: &str) -> bool {
-        folded.trim() == self.text
+        [&self.whole, &self.text]
+            .iter()
+            .any(|text| folded.trim() == *text)
     }
 
     /// Whether a folded text has the phrase, and no word continues it there.

@@ -5,7 +5,7 @@
 
 use super::folding::Folding;
 use super::words::is_separator;
-use hooks_input::json::decode_escape;
+use hooks_decode::escapes::Escapes;
 use memchr::memmem;
 
 /// How often escapes are decoded: once for the body, and once for JSON inside one of its strings.
@@ -114,21 +114,9 @@ fn add_folded(place: &[u8], folded: &mut String) {
     for _ in 0..=ESCAPE_LEVELS {
         folded.push_str(&Folding::Strict.fold(&place));
         folded.push(' ');
-        if !place.contains('\\') {
+        let Some(decoded) = Escapes::Json.decode(&place) else {
             return;
-        }
-        place = unescape(&place).into();
+        };
+        place = decoded.into();
     }
-}
-
-/// Decodes the escapes of JSON. Broken ones stay as they are.
-fn unescape(mut text: &str) -> String {
-    let mut decoded = String::with_capacity(text.len());
-    while let Some(at) = text.find('\\') {
-        let (character, length) = decode_escape(&text.as_bytes()[at..]).unwrap_or(('\\', 1));
-        decoded.push_str(&text[..at]);
-        decoded.push(character);
-        text = &text[at + length..];
-    }
-    decoded + text
 }

@@ -114,6 +114,13 @@ pub fn is_in_word(character: char) -> bool {
     character.is_alphanumeric() || character == '_' || is_mark(character)
 }
 
+/// Whether a character can stand around a word in prose, as commas, quotes and brackets do.
+pub(super) fn is_punctuation(character: char) -> bool {
+    let category = CodePointMapData::<GeneralCategory>::new().get(character);
+    matches!(character, '<' | '>')
+        || (character != '_' && GeneralCategoryGroup::Punctuation.contains(category))
+}
+
 /// Whether a character, such as an accent, belongs to the letter before it.
 pub fn is_mark(character: char) -> bool {
     !character.is_ascii()

@@ -2,6 +2,8 @@
 
 mod to_json;
 
+pub(crate) use to_json::Translation;
+
 use crate::compile::MAX_BYTES;
 
 /// A filter in the short form, or what a user typed into a search box. All terms must match.
@@ -64,6 +66,17 @@ pub enum Operator {
     Contains,
 }
 
+impl Operator {
+    fn orders(self) -> bool {
+        use Operator::{Greater, GreaterOrEqual, Less, LessOrEqual};
+        matches!(self, Greater | GreaterOrEqual | Less | LessOrEqual)
+    }
+
+    fn finds_part(self) -> bool {
+        matches!(self, Self::StartsWith | Self::EndsWith | Self::Contains)
+    }
+}
+
 /// The right side of a comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TermValue {
@@ -112,8 +125,13 @@ impl ShortForm {
     pub(crate) fn parse_leniently(text: &str) -> Result<(Self, Option<String>), SyntaxError> {
         let mut hint = None;
         let search = Self::read(text, |reader| {
+            reader.is_search = true;
             let start = reader.at;
             let word = reader.word();
+            if reader.is_at_address() {
+                reader.at += word.len();
+                return Ok(Term::Word(word.to_owned()));
+            }
 
             let term = reader.term().unwrap_or_else(|SyntaxError { problem, .. }| {
                 hint.get_or_insert_with(|| {
@@ -137,7 +155,11 @@ impl ShortForm {
         text: &'a str,
         mut term: impl FnMut(&mut TermReader<'a>) -> Result<Term, SyntaxError>,
     ) -> Result<Self, SyntaxError> {
-        let mut reader = TermReader { text, at: 0 };
+        let mut reader = TermReader {
+            text,
+            at: 0,
+            is_search: false,
+        };
         if text.len() > MAX_BYTES {
             return Err(reader.error(format!(
                 "expected at most {MAX_BYTES} bytes, not {}",
@@ -209,10 +231,13 @@ fn looks_like_field_name(name: &str) -> bool {
 }
 
 /// Reads terms from a text in the short form, from left to right.
+#[derive(Clone)]
 struct TermReader<'a> {
     text: &'a str,
     /// The offset of the next unread byte.
     at: usize,
+    /// Whether the text may have bare values.
+    is_search: bool,
 }
 
 impl<'a> TermReader<'a> {
@@ -265,17 +290,22 @@ impl<'a> TermReader<'a> {
 
     /// The operator at the cursor, with its spelling. Does not advance.
     fn operator(&self) -> Option<(&'static str, Operator)> {
-        OPERATORS
+        let operator = OPERATORS
             .into_iter()
-            .find(|(spelling, _)| self.rest().starts_with(spelling))
+            .find(|(spelling, _)| self.rest().starts_with(spelling))?;
+        let begins_term = self.text[..self.at].ends_with(char::is_whitespace);
+        (!begins_term || !self.is_at_address()).then_some(operator)
+    }
+
+    /// Whether a search goes on with `<ada@example.com>`, as a mail program writes it after a name.
+    fn is_at_address(&self) -> bool {
+        let is_bracketed = || self.word().trim_end_matches([',', ';', '.']).ends_with('>');
+        self.is_search && self.rest().starts_with('<') && is_bracketed()
     }
 
     /// Reads a bare value in quotes. Reads nothing if the quotes belong to the name of a field.
     fn quoted_word(&mut self) -> Option<String> {
-        let mut ahead = TermReader {
-            text: self.text,
-            at: self.at,
-        };
+        let mut ahead = self.clone();
         let value = ahead.value("").ok().filter(|value| value.quoted)?;
         ahead.skip_space();
         if ahead.operator().is_some() {
@@ -461,31 +491,12 @@ impl<'a> TermReader<'a> {
         let path = path(name)
             .ok_or_else(|| error("expected a field, such as type, headers.NAME or body.data.id"))?;
 
-        if path[0] != "body" && orders_by_number(&test) {
-            return Err(error(
-                "is text, not a number; put the value in quotes to compare it as text",
-            ));
-        }
-
         Ok(Term::Field {
             name: name.to_owned(),
             path,
             test,
         })
     }
-}
-
-/// Whether the test is `<`, `<=`, `>` or `>=` with an unquoted number.
-fn orders_by_number(test: &FieldTest) -> bool {
-    let FieldTest::Compare(operator, value) = test else {
-        return false;
-    };
-
-    let is_ordering = matches!(
-        operator,
-        Operator::Greater | Operator::GreaterOrEqual | Operator::Less | Operator::LessOrEqual
-    );
-    is_ordering && !value.quoted && value.text.parse::<f64>().is_ok()
 }
 
 /// The comparison for a value that may start or end with `*`. None if it has a `*` in the middle.

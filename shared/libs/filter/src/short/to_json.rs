@@ -3,17 +3,34 @@
 use super::{FieldTest, Operator, ShortForm, Term, TermValue};
 use crate::compile::MAX_BYTES;
 use crate::error::FilterErrors;
+use crate::number::Number;
 use serde_json::value::RawValue;
 use std::fmt;
+
+/// The rules by which the short form becomes JSON.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Translation {
+    /// `a!=x` matches exactly where `a=x` doesn't, and `!a.b?` where `a.b?` doesn't.
+    Current,
+    /// `a!=x` needs a field `a`, and `!a.b?` an object `a`.
+    RequiringFields,
+    /// What a filter that was stored before 2.2.0 means. It requires fields too, only `=` and `!=`
+    /// take lists, and only a valid JSON number is a number.
+    Before2_2,
+}
 
 impl ShortForm {
     /// The same conditions in JSON. Conditions on members of one object are merged into one JSON
     /// object, so that if the event has a list there, a single element must meet them all.
     ///
     /// # Errors
-    /// When there is no term, a term has no operator, the terms require two different types, or
-    /// the result is too long for a filter.
+    /// When there is no term, a term has no operator or an ambiguous number, the terms require two
+    /// different types, or the result is too long for a filter.
     pub fn to_json(&self) -> Result<String, FilterErrors> {
+        self.translate(Translation::Current)
+    }
+
+    pub(crate) fn translate(&self, translation: Translation) -> Result<String, FilterErrors> {
         if self.0.is_empty() {
             return Err(FilterErrors::single(
                 "where",
@@ -40,9 +57,19 @@ impl ShortForm {
                         format!("`{word}` has no operator; write conditions such as type=push");
                     return Err(FilterErrors::single("where", problem));
                 }
-                Term::Field { path, test, .. } => {
-                    let JsonTest { operator, operand } = test.to_json(FieldType::at(path));
-                    let path: Vec<&str> = path.iter().map(String::as_str).chain(operator).collect();
+                Term::Field { name, path, test } => {
+                    let test = match translation {
+                        Translation::Before2_2 => test.clone(),
+                        _ => test.with_lists_and_numbers(name, path)?,
+                    };
+
+                    let (path, operand) = match test.opposite(path) {
+                        Some(opposite) if translation == Translation::Current => {
+                            let (path, operand) = opposite.locate(path);
+                            (vec!["$not"], FilterTree::new(&path, &operand).to_string())
+                        }
+                        _ => test.locate(path),
+                    };
                     if !filter.insert(&path, &operand) {
                         collisions.push(FilterTree::new(&path, &operand).to_string());
                     }
@@ -114,6 +141,76 @@ impl JsonTest {
 }
 
 impl FieldTest {
+    /// The test with the list after `^=`, `$=` or `*=` split, and a bound such as `.5` written as in
+    /// JSON. Fails for curly quotes, and for a bound with a comma, which may group digits or begin
+    /// the decimals.
+    fn with_lists_and_numbers(&self, name: &str, path: &[String]) -> Result<Self, FilterErrors> {
+        let Self::Compare(operator, value) = self else {
+            return Ok(self.clone());
+        };
+        let unquoted = |text: &str| TermValue {
+            text: text.to_owned(),
+            quoted: false,
+        };
+
+        if !value.quoted && value.text.starts_with(['“', '„', '‘']) {
+            let problem =
+                format!("the value of `{name}` has curly quotes; write straight ones: \"");
+            return Err(FilterErrors::single("where", problem));
+        }
+        if operator.orders() && !value.quoted {
+            if value.text.contains(',') {
+                let problem = format!(
+                    "the comma in the bound of `{name}` is ambiguous; write a number like 1000 or \
+                     1.5, or use double quotes to compare text"
+                );
+                return Err(FilterErrors::single("where", problem));
+            }
+            if let Some(number) = json_number(&value.text) {
+                return Ok(Self::Compare(*operator, unquoted(&number)));
+            }
+        }
+
+        // As after `=`, quotes don't keep a list of types from being split.
+        let may_be_list = operator.finds_part() && (!value.quoted || path == ["type"]);
+        let parts = value.text.split(',').map(str::trim);
+        let parts = parts.filter(|part| may_be_list && !part.is_empty());
+        let tests: Vec<_> = parts.map(|part| (*operator, unquoted(part))).collect();
+        if tests.is_empty() || !value.text.contains(',') {
+            return Ok(self.clone());
+        }
+        Ok(Self::OneOf {
+            is_negated: false,
+            tests,
+        })
+    }
+
+    /// The test that this one negates. None if it is no negation, or is `!body?` or the like, which
+    /// lacks no field to go through, and is the way to ask for unreadable bodies.
+    fn opposite(&self, path: &[String]) -> Option<Self> {
+        match self {
+            Self::Exists(false) if path.len() > 1 => Some(Self::Exists(true)),
+            Self::Compare(Operator::NotEqual, value) => {
+                Some(Self::Compare(Operator::Equal, value.clone()))
+            }
+            Self::OneOf {
+                is_negated: true,
+                tests,
+            } => Some(Self::OneOf {
+                is_negated: false,
+                tests: tests.clone(),
+            }),
+            _ => None,
+        }
+    }
+
+    /// The test on this field as a path in the filter, and the JSON that stands there.
+    fn locate<'p>(&self, field: &'p [String]) -> (Vec<&'p str>, String) {
+        let JsonTest { operator, operand } = self.to_json(FieldType::at(field));
+        let path = field.iter().map(String::as_str).chain(operator);
+        (path.collect(), operand)
+    }
+
     fn to_json(&self, field_type: FieldType) -> JsonTest {
         match self {
             Self::Exists(exists) => JsonTest::new("$exist", exists.to_string()),
@@ -162,7 +259,9 @@ fn one_of(tests: &[(Operator, TermValue)], field_type: FieldType) -> JsonTest {
 fn comparison(operator: Operator, value: &TermValue, field_type: FieldType) -> JsonTest {
     let text = serde_json::Value::from(value.text.as_str()).to_string();
     let literal = non_string_literal(value, field_type);
-    let number = literal.filter(|json| json.starts_with(|c: char| c == '-' || c.is_ascii_digit()));
+    // Outside the body, a number is the bound for a text that holds one.
+    let number = non_string_literal(value, FieldType::AnyJson)
+        .filter(|json| json.starts_with(|c: char| c == '-' || c.is_ascii_digit()));
     let bound = number.unwrap_or(&text);
 
     match (operator, literal) {
@@ -181,6 +280,15 @@ fn comparison(operator: Operator, value: &TermValue, field_type: FieldType) -> J
         (Operator::EndsWith, _) => JsonTest::new("$endsWith", text),
         (Operator::Contains, _) => JsonTest::new("$in", text),
     }
+}
+
+/// A decimal number in the syntax of JSON, such as `0.5` for `.5`. None for any other text.
+fn json_number(text: &str) -> Option<String> {
+    let number = Number::parse(text.as_bytes())?;
+    if serde_json::from_str::<&RawValue>(text).is_ok() {
+        return Some(text.to_owned());
+    }
+    Some(number.to_string())
 }
 
 /// The value as a JSON number, `true`, `false` or `null`, if it can mean one in this field.

@@ -105,11 +105,11 @@ fn byte_order_mark_is_ignored() {
 }
 
 #[test]
-fn only_bodies_that_claim_to_be_json_can_be_broken() {
+fn every_body_that_does_not_parse_is_unreadable_unless_it_is_empty() {
     let too_many = "a&".repeat(10_001);
     let none = ("x-none", "");
 
-    for (header, body, is_broken) in [
+    for (header, body, is_unreadable) in [
         (JSON, r#"{"a": 1"#, true),
         (JSON, "hello", true),
         (none, "{hello}", true),
@@ -117,25 +117,25 @@ fn only_bodies_that_claim_to_be_json_can_be_broken() {
         (FORM, r#"{"a": NaN}"#, true),
         (FORM, r#"[{"a": NaN}]"#, true),
         (JSON, "", false),
-        (none, "hello", false),
+        (none, "hello", true),
         (none, "", false),
-        (("content-type", "text/plain"), "5", false),
+        (("content-type", "text/plain"), "5", true),
     ] {
         let document = event(&[header], body.to_owned());
 
         check(&document, r#"{"type": "push"}"#, true);
         assert!(
-            !document.has_broken_body(),
+            document.unreadable().is_none(),
             "no filter has needed the body {body:.9}"
         );
 
         check(&document, r#"{"body": {"$exist": false}}"#, true);
-        assert_eq!(document.has_broken_body(), is_broken, "{body:.9}");
+        assert_eq!(document.unreadable().is_some(), is_unreadable, "{body:.9}");
     }
 
     let latin = event(&[JSON], b"{\"a\": \"\xe9\"}".to_vec());
     check(&latin, r#"{"body": {"$exist": true}}"#, false);
-    assert!(latin.has_broken_body());
+    assert!(latin.unreadable().is_some());
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn hostile_bodies_are_evaluated() {
         let document = event(&[JSON], body);
         assert_eq!(shallow_filter.matches(&document), matches_one);
         assert_eq!(deep_filter.matches(&document), matches_deep);
-        assert!(!document.has_broken_body());
+        assert!(document.unreadable().is_none());
     };
 
     for levels in [10_000, SIZE / 2] {
@@ -244,7 +244,7 @@ fn hostile_bodies_are_evaluated() {
     );
 
     let unclosed = event(&[JSON], "[".repeat(SIZE));
-    assert!(!shallow_filter.matches(&unclosed) && unclosed.has_broken_body());
+    assert!(!shallow_filter.matches(&unclosed) && unclosed.unreadable().is_some());
 }
 
 #[test]
@@ -411,7 +411,9 @@ fn filter_is_undecided_only_if_the_broken_body_would_decide() {
 
         assert_eq!(filter.decide(&document()), expected, "{filter}");
 
-        let is_undecided = filter.explain(&document()).map(|why| why.is_undecided());
+        let is_undecided = filter
+            .explain(&document())
+            .map(|why| why.unreadable.is_some());
         let expected_explanation = (!expected.is_match()).then(|| expected.is_unreadable());
         assert_eq!(is_undecided, expected_explanation, "{filter}");
 
@@ -421,9 +423,14 @@ fn filter_is_undecided_only_if_the_broken_body_would_decide() {
 }
 
 #[test]
-fn body_of_another_format_is_missing() {
+fn body_of_another_format_is_undecided_but_hides_no_type() {
     let filter = Filter::read("n=1").expect("a filter");
-    assert_eq!(filter.decide(&batch(None, "<n>1</n>")), Decision::Excluded);
+    let xml = batch(None, "<n>1</n>");
+    let undecided = Decision::Unreadable(UnreadableBody::OtherType);
+    assert_eq!(filter.decide(&xml), undecided);
+
+    let by_type = Filter::read("type=a").expect("a filter");
+    assert_eq!(by_type.decide(&xml), Decision::Excluded);
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Tests of the whole crate. This file has those of the shared vectors and of the index.
 
+mod charsets;
 mod conditions;
 mod errors;
 mod events;
+mod questions;
 mod search;
 mod short;
 

@@ -8,14 +8,16 @@ use std::collections::HashSet;
 
 fn finds(search: &str, content_type: &str, body: &str) -> bool {
     let search = EventSearch::parse(search).expect(search);
-    with_event(content_type, body, |event| search.matches(event))
+    with_event(content_type, body, |event| search.decide(event).is_match())
 }
 
 fn finds_whole_values(search: &str, body: &str) -> bool {
     let search = EventSearch::parse(search)
         .expect(search)
         .with_whole_values(true);
-    with_event("application/json", body, |event| search.matches(event))
+    with_event("application/json", body, |event| {
+        search.decide(event).is_match()
+    })
 }
 
 fn with_event<T>(content_type: &str, body: &str, read: impl Fn(&SearchableEvent<'_>) -> T) -> T {
@@ -134,6 +136,36 @@ fn bare_value_matches_whole_words_in_any_case_and_normal_form() {
 }
 
 #[test]
+fn punctuation_around_a_word_is_no_part_of_it() {
+    let body = r#"{"name": "Jürgen Müller", "mail": "jm@example.de", "n": 1}"#;
+    for search in [
+        "Müller, Jürgen",
+        "“Jürgen Müller”",
+        "„Müller“ (Jürgen).",
+        "Jürgen Müller <jm@example.de>",
+        "\"Jürgen Müller\" <jm@example.de>,",
+        "<jm@example.de> n <2",
+        r#"{"body": {"n": 1}} Müller"#,
+        "evt_1,",
+    ] {
+        assert!(finds(search, "application/json", body), "{search}");
+    }
+    for search in [
+        "Jürgen <m@example.de>",
+        "Müller, Hans",
+        r#"{"body": {"n": 1}} Hans"#,
+    ] {
+        assert!(!finds(search, "application/json", body), "{search}");
+    }
+}
+
+#[test]
+fn words_are_found_beside_a_field_that_cannot_be_decoded() {
+    let form = "application/x-www-form-urlencoded";
+    assert!(finds("müller", form, "name=M%C3%BCller&junk=%FF"));
+}
+
+#[test]
 fn words_are_found_in_xml_and_forms_but_not_in_credentials() {
     let form = "application/x-www-form-urlencoded";
     assert!(finds("müller", "text/xml", "<name>Jürgen Müller</name>"));
@@ -233,12 +265,12 @@ proptest! {
             let (fast, full, words) = with_event(content_type, &body, |event| {
                 let mut words = HashSet::new();
                 event.each_word(&mut |word| words.extend([word.to_owned()]));
-                (search.matches_after(event, true), search.matches_after(event, false), words)
+                (search.decide_after(event, true), search.decide_after(event, false), words)
             });
 
             prop_assert_eq!(fast, full, "{} in {}", text, body);
             let is_indexed = search.words().all(|word| words.contains(word));
-            prop_assert!(!full || is_indexed, "{} in {}", text, body);
+            prop_assert!(!full.is_match() || is_indexed, "{} in {}", text, body);
         }
     }
 }

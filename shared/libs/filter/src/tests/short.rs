@@ -23,11 +23,11 @@ fn short_form_becomes_json() {
         ("a=\"1000\"", r#"{"body":{"a":"1000"}}"#),
         (
             "a!=true & b = null",
-            r#"{"body":{"a":{"$nin":[true,"true"]},"b":{"$in":[null,"null"]}}}"#,
+            r#"{"$not":{"body":{"a":{"$in":[true,"true"]}}},"body":{"b":{"$in":[null,"null"]}}}"#,
         ),
         (
             "a!=x && b!=\"\"",
-            r#"{"body":{"a":{"$neq":"x"},"b":{"$neq":""}}}"#,
+            r#"{"$not":{"body":{"a":"x"}},"$and":[{"$not":{"body":{"b":""}}}]}"#,
         ),
         (
             "a=007 b=1e3",
@@ -46,8 +46,8 @@ fn short_form_becomes_json() {
             r#"{"body":{"a":{"$startsWith":"x"},"b":{"$endsWith":"5"},"c":{"$in":"y z"}}}"#,
         ),
         (
-            "a.b? !c?",
-            r#"{"body":{"a":{"b":{"$exist":true}},"c":{"$exist":false}}}"#,
+            "a.b? !type?",
+            r#"{"body":{"a":{"b":{"$exist":true}}},"type":{"$exist":false}}"#,
         ),
         (
             "header.X-Event = push headers.a=1 header:b?",
@@ -73,8 +73,8 @@ fn short_form_becomes_json() {
         (
             "a=x a.b=y a!=z",
             concat!(
-                r#"{"body":{"a":"x"},"#,
-                r#""$and":[{"body":{"a":{"b":"y"}}},{"body":{"a":{"$neq":"z"}}}]}"#
+                r#"{"body":{"a":"x"},"$not":{"body":{"a":"z"}},"#,
+                r#""$and":[{"body":{"a":{"b":"y"}}}]}"#
             ),
         ),
         (r#" {"type": "push"}"#, r#"{"type":"push"}"#),
@@ -131,10 +131,6 @@ fn faults_name_the_position_and_what_was_expected() {
         ),
         ("a..b=1", "where: at character 1: expected a field"),
         ("headers.=1", "where: at character 1: expected a field"),
-        (
-            "headers.size>5",
-            "where: at character 1: is text, not a number",
-        ),
         ("a.$gt=1", "where: at character 1: expected a field"),
         (
             &"a".repeat(9_000),
@@ -160,4 +156,59 @@ fn searches_can_contain_words() {
         ShortForm::parse(" ").expect("a search"),
         ShortForm::default()
     );
+}
+
+#[test]
+fn negations_lists_and_bounds_mean_what_they_say() {
+    for (text, expected) in [
+        ("a.b!=x", r#"{"$not":{"body":{"a":{"b":"x"}}}}"#),
+        ("!a.b?", r#"{"$not":{"body":{"a":{"b":{"$exist":true}}}}}"#),
+        ("!body?", r#"{"body":{"$exist":false}}"#),
+        (
+            "a^=/x,/y",
+            r#"{"body":{"a":{"$or":[{"$startsWith":"/x"},{"$startsWith":"/y"}]}}}"#,
+        ),
+        (
+            "a*=x,y",
+            r#"{"body":{"a":{"$or":[{"$in":"x"},{"$in":"y"}]}}}"#,
+        ),
+        (
+            "a$=\"x,y\" b*=,",
+            r#"{"body":{"a":{"$endsWith":"x,y"},"b":{"$in":","}}}"#,
+        ),
+        ("headers.size>5", r#"{"headers":{"size":{"$gt":5}}}"#),
+        (
+            "a>.5 a<\"1,000\"",
+            r#"{"body":{"a":{"$gt":0.50e0,"$lt":"1,000"}}}"#,
+        ),
+    ] {
+        assert_eq!(json(text), expected, "{text}");
+    }
+
+    for (text, cause) in [
+        ("a>=1,000", "comma"),
+        ("a<1,5", "comma"),
+        ("a=“x y”", "curly quotes"),
+    ] {
+        let error = Filter::read(text).expect_err(text).to_string();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn earlier_meaning_is_given_only_where_it_differs() {
+    for (text, expected) in [
+        (
+            "type=a n!=1",
+            Some(r#"{"type":"a","body":{"n":{"$nin":[1,"1"]}}}"#),
+        ),
+        ("!a.b?", Some(r#"{"body":{"a":{"b":{"$exist":false}}}}"#)),
+        ("a^=x,y", Some(r#"{"body":{"a":{"$startsWith":"x,y"}}}"#)),
+        ("a>=1,000", Some(r#"{"body":{"a":{"$gte":"1,000"}}}"#)),
+        ("type=a,b n>=1 c^=x d?", None),
+        (r#"{"body": {"a": {"$neq": 1}}}"#, None),
+    ] {
+        let earlier = Filter::earlier_meaning(text);
+        assert_eq!(earlier.as_ref().map(Filter::as_str), expected, "{text}");
+    }
 }

@@ -4,14 +4,14 @@
 use super::{Case, Hypothesis};
 use crate::request::recorded::OwnedRequest;
 use crate::schemes::transform::{escape_unicode, replace};
+use hooks_decode::compression::decompress;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
-use std::io::Read as _;
 
 /// Changes are not tried on a larger body.
 const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// The maximum size of a body after decompression.
-const MAX_DECOMPRESSED_BYTES: u64 = 4 * 1024 * 1024;
+const MAX_DECOMPRESSED_BYTES: usize = 4 * 1024 * 1024;
 /// JSON with more commas, lists and objects than this is not reformatted. Each costs up to 300
 /// bytes when parsed, and up to 500 when indented. GitHub's largest ordinary events have about
 /// 2,000.
@@ -175,16 +175,7 @@ fn utf8_to_latin(body: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn gunzip(body: &[u8]) -> Option<Vec<u8>> {
-    if !body.starts_with(b"\x1f\x8b") {
-        return None;
-    }
-
-    let mut out = Vec::new();
-    flate2::read::MultiGzDecoder::new(body)
-        .take(MAX_DECOMPRESSED_BYTES)
-        .read_to_end(&mut out)
-        .ok()?;
-    Some(out)
+    decompress("gzip", body, MAX_DECOMPRESSED_BYTES).ok()
 }
 
 #[cfg(test)]

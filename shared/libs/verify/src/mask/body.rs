@@ -2,7 +2,7 @@
 //! slips through. All other bytes stay unchanged.
 
 use super::MASK;
-use crate::request::form;
+use hooks_decode::form;
 use hooks_input::json::{Token, TokenKind, tokens};
 use memchr::memmem;
 

@@ -3,7 +3,6 @@
 
 mod body;
 pub(crate) mod credentials;
-mod decoded;
 pub(crate) mod locations;
 mod readers;
 mod retry_headers;
@@ -20,10 +19,10 @@ use crate::Secret;
 use crate::config::settings::VerifierSettings;
 use crate::keys::encoding::Encoding;
 use crate::presets::presets;
-use crate::request::form;
 use crate::request::recorded::OwnedRequest;
 use crate::request::selector::{JsonPointer, Selector};
 use credentials::{is_sensitive_field, selectors as credential_selectors};
+use hooks_decode::form;
 use locations::{Locations, is_same_name};
 use std::sync::LazyLock;
 use target::{Masking, masked_target};

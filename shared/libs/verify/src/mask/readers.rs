@@ -7,7 +7,8 @@ use super::{MASK, MIN_SECRET_LENGTH, Secrets, mask_fields};
 use crate::Header;
 use crate::request::recorded::OwnedRequest;
 use crate::request::selector::Selector;
-use crate::request::{Request, RequestView, form};
+use crate::request::{Request, RequestView};
+use hooks_decode::form;
 use std::borrow::Cow;
 
 /// The headers that HTTP defines for credentials.

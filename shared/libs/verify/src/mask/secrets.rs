@@ -1,7 +1,7 @@
 //! Masks known secrets in a text, such as a response that repeats the credentials of its request.
 
 use super::MASK;
-use super::decoded::{DecodedText, for_each_decoding};
+use hooks_decode::escapes::Traced;
 use memchr::memmem::{self, Finder};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -26,7 +26,7 @@ impl Secrets {
     /// Adds a secret, unless it is too short to be told from ordinary text.
     pub fn add(&mut self, secret: &str) {
         // Some servers drop the padding of Base64, and some decode a value before they repeat it.
-        for_each_decoding(secret.as_bytes(), &mut |decoded_text| {
+        Traced::each_decoding(secret.as_bytes(), &mut |decoded_text| {
             let padded = decoded_text.bytes.as_slice();
             let padding = padded
                 .iter()
@@ -87,7 +87,7 @@ impl Secrets {
         }
 
         let mut is_found = false;
-        for_each_decoding(text.as_bytes(), &mut |decoded_text| {
+        Traced::each_decoding(text.as_bytes(), &mut |decoded_text| {
             is_found |= self
                 .0
                 .iter()
@@ -142,7 +142,7 @@ fn replace(text: &[u8], limit: usize, secrets: &[&Vec<u8>], truncated: Truncated
 
     // For each visible byte, where the longest secret that begins there ends.
     let mut secret_ends = vec![0; visible.len()];
-    for_each_decoding(&text[..search_end], &mut |decoded_text| {
+    Traced::each_decoding(&text[..search_end], &mut |decoded_text| {
         for secret in secrets {
             let mut ranges = occurrences(decoded_text, secret);
             if truncated == TruncatedSecret::Mask
@@ -184,7 +184,7 @@ fn write_masks(text: &[u8], secret_ends: &[usize]) -> Vec<u8> {
 }
 
 /// The range of each occurrence of the secret in the original text, including overlapping ones.
-fn occurrences(decoded_text: &DecodedText, secret: &[u8]) -> Vec<Range<usize>> {
+fn occurrences(decoded_text: &Traced, secret: &[u8]) -> Vec<Range<usize>> {
     let finder = Finder::new(secret);
     let mut ranges = Vec::new();
 
@@ -198,7 +198,7 @@ fn occurrences(decoded_text: &DecodedText, secret: &[u8]) -> Vec<Range<usize>> {
 }
 
 /// Where the secret begins in the encoded text, if the text ends inside it.
-fn truncated_secret_start(decoded_text: &DecodedText, secret: &[u8]) -> Option<usize> {
+fn truncated_secret_start(decoded_text: &Traced, secret: &[u8]) -> Option<usize> {
     let length = (MIN_LENGTH..secret.len())
         .rfind(|length| decoded_text.bytes.ends_with(&secret[..*length]))?;
     Some(decoded_text.offsets[decoded_text.bytes.len() - length])

@@ -2,7 +2,7 @@
 //! be repeated in the path or in another parameter, so such *copies* are masked too.
 
 use super::{MASK, MIN_SECRET_LENGTH, Secrets, body};
-use crate::request::form;
+use hooks_decode::form;
 use std::collections::BTreeSet;
 
 /// The maximum number of values whose copies are searched for. The sender chooses how many there

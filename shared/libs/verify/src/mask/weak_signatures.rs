@@ -9,7 +9,7 @@ use super::Secrets;
 use super::credentials::{WEAK_HEADER, WEAK_QUERY};
 use super::locations::{Locations, is_same_name, mask_literals, replace_values};
 use crate::Header;
-use crate::request::form;
+use hooks_decode::form;
 use std::borrow::Cow;
 
 /// The headers in which the built-in scheme types have a weak signature. They are masked in every

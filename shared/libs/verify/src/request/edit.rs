@@ -1,6 +1,6 @@
 //! Changes single values in a body, and keeps all other bytes.
 
-use super::form;
+use hooks_decode::form;
 use memchr::memmem;
 
 /// A slice of a body, and the text that replaces it.

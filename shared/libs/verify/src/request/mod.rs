@@ -1,13 +1,12 @@
 //! A request as received. Its body and query are parsed only when a scheme needs them.
 
 pub(crate) mod edit;
-pub(crate) mod form;
 pub(crate) mod json;
 pub(crate) mod public_url;
 pub(crate) mod recorded;
 pub(crate) mod selector;
 
-use form::{FormPair, MultipartField};
+use hooks_decode::form::{self, FormPair, MultipartField};
 use json::Json;
 
 use crate::verdict::Rejection;

@@ -9,6 +9,7 @@ use crate::commands::events::indexed::IndexedSearch;
 use crate::error::CommandError;
 use crate::output::fields::time;
 use crate::output::hooksctl;
+use crate::output::note_unjudged;
 use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_core::Timestamp;
@@ -59,6 +60,7 @@ impl Export {
                 self.screen.status(format!("searched to {}", time(at)));
             }
         }
+        self.screen.suspend(|| note_unjudged(&pages.unjudged));
         Ok(Some(found))
     }
 

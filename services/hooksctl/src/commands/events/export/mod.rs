@@ -187,6 +187,8 @@ impl Export {
                 self.append(&lines)?;
             }
         }
+        self.screen
+            .suspend(|| crate::output::note_unjudged(&pages.unjudged));
         Ok(())
     }
 

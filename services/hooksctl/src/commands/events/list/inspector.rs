@@ -75,6 +75,9 @@ async fn read(
             screen.status(format!("searched to {}: found {}", time(at), events.len()));
         }
     }
+
+    drop(status);
+    crate::output::note_unjudged(&pages.unjudged);
     Ok(events)
 }
 

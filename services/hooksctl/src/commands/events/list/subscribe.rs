@@ -74,6 +74,7 @@ async fn list_source(
     };
 
     let mut missing = args.limit();
+    let mut remainder = Remainder::Nothing;
     let mut status: Option<Screen> = None;
     let mut pages = endpoint.event_pages(source, &query)?;
     while let Some(page) = pages.next().await? {
@@ -86,11 +87,10 @@ async fn list_source(
         on_page(rows.collect())?;
 
         if count >= missing {
-            return Ok(if count > missing || pages.has_next() {
-                Remainder::More
-            } else {
-                Remainder::Nothing
-            });
+            if count > missing || pages.has_next() {
+                remainder = Remainder::More;
+            }
+            break;
         }
         missing -= count;
 
@@ -100,5 +100,7 @@ async fn list_source(
         }
     }
 
-    Ok(Remainder::Nothing)
+    drop(status);
+    crate::output::note_unjudged(&pages.unjudged);
+    Ok(remainder)
 }

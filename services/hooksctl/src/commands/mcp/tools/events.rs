@@ -61,7 +61,8 @@ async fn describe_source(endpoint: &Endpoint, name: String) -> Result<Value> {
 
 /// Lists or searches the stored events of a source, newest first, without their bodies. If
 /// `next_before` is not null, more events may match, even if the list is empty: call again with it
-/// as `before`. If a search finds nothing, a `hint` under `untrusted` may say why.
+/// as `before`. If a search finds nothing, a `hint` under `untrusted` may say why. `unreadable`
+/// names the events that are left out because the search cannot read their body.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ListEvents {
@@ -78,16 +79,20 @@ impl Tool for ListEvents {
     async fn call(self, context: &Context) -> Result<Value> {
         let endpoint = context.global.subscribe()?;
         let Limit(limit) = self.limit.unwrap_or_default();
-        let list = EventList {
+        let mut list = EventList {
             endpoint: &endpoint,
             source: &self.source,
             search: self.search.map(String::from),
             before: self.before.map(|before| before.0),
             limit: limit.into(),
+            unjudged: Default::default(),
         };
         let (events, next_before) = list.read(&context.global).await?;
 
         let mut result = json!({"events": events, "next_before": next_before});
+        if !list.unjudged.is_empty() {
+            result["unreadable"] = json!(list.unjudged);
+        }
         if events.is_empty() {
             let search = list.search.as_deref();
             let hints = search_hints(&context.global, Some(&self.source), search).await;

@@ -1,12 +1,11 @@
 //! The tool that shows the totals of a report.
 
 use super::Tool;
-use crate::args::period::parse_time;
+use crate::args::period::Period;
 use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::{Limit, Search, Source};
 use crate::commands::mcp::summary::short;
 use anyhow::Result;
-use hooks_core::{FieldError, Timestamp};
 use hooks_input::moment::Zone;
 use hooks_inspector_api::report::{CommaList, Grouping, Line, Report, ReportQuery};
 use rmcp::schemars::{self, JsonSchema};
@@ -38,11 +37,13 @@ impl Tool for GetReport {
 
     async fn call(self, context: &Context) -> Result<Value> {
         let inspector = context.global.inspector()?;
+        let since = self.since.as_deref().unwrap_or("24h");
+        let period = Period::parse(Some(since), self.until.as_deref())?;
         let mut query = ReportQuery {
             source: self.source.as_deref().cloned(),
             q: self.search.map(String::from),
-            from: time("since", Some(self.since.as_deref().unwrap_or("24h")))?,
-            until: time("until", self.until.as_deref())?,
+            from: period.start(),
+            until: period.end(),
             by: self.by,
             zone: Some(Zone::system().name()),
             ..ReportQuery::default()
@@ -53,11 +54,6 @@ impl Tool for GetReport {
 
         Ok(describe(&inspector.report(&query).await?))
     }
-}
-
-fn time(name: &str, text: Option<&str>) -> Result<Option<Timestamp>, FieldError> {
-    let time = text.map(parse_time).transpose();
-    time.map_err(|error| error.within(name))
 }
 
 /// The report in three lists, each short enough for an agent's context.
@@ -98,6 +94,7 @@ fn describe(report: &Report) -> Value {
         "subscriptions": subscriptions,
         "groups": groups,
         "has_more": has_more,
+        "unreadable": report.unreadable,
     })
 }
 

@@ -10,7 +10,8 @@ use crate::error::{CommandError, Exit};
 use crate::forwarding::{RetryingSender, SendOutcome};
 use crate::output::{counted, line, note, printable};
 use anyhow::{Context as _, Result};
-use hooks_filter::{Document, EventParts};
+use hooks_core::api::Unjudged;
+use hooks_filter::{Ambiguity, Decision};
 use hooks_outgoing::forwarded_headers;
 use reader::{ExportReader, FileEvent};
 use serde_json::json;
@@ -29,12 +30,23 @@ pub(crate) async fn run(global: &Global, args: &Args, path: &Path, to: &str) -> 
         sender: args.sending.standalone_sender(global, to, signing).await?,
         warnings: Warnings::default(),
         counts: EventCounts::default(),
+        ambiguity: (args.matching.filter.as_ref()).and_then(Ambiguity::of_filter),
+        unjudged: Unjudged::default(),
     };
+    // A pipe can be read only once, so it is refused when the replay gets to that event.
+    if replay.ambiguity.is_some() && path.is_file() {
+        let mut reader = ExportReader::open(path)?;
+        while let Ok(Some(event)) = reader.next_event() {
+            replay.is_selected(&event)?;
+        }
+    }
+
     let mut reader = ExportReader::open(path)?;
     args.period.print();
 
     let result = replay.send_all(&mut reader).await;
     let counts = replay.counts;
+    crate::output::note_unjudged(&replay.unjudged);
     if counts.selected > 0 && !args.dry_run {
         note(&counts.summary());
     }
@@ -73,13 +85,15 @@ struct FileReplay<'a> {
     sender: RetryingSender,
     warnings: Warnings,
     counts: EventCounts,
+    ambiguity: Option<Ambiguity>,
+    unjudged: Unjudged,
 }
 
 impl FileReplay<'_> {
     async fn send_all(&mut self, reader: &mut ExportReader) -> Result<()> {
         while let Some(event) = reader.next_event()? {
             self.counts.read += 1;
-            if !self.is_selected(&event) {
+            if !self.is_selected(&event)? {
                 continue;
             }
 
@@ -93,8 +107,9 @@ impl FileReplay<'_> {
         Ok(())
     }
 
-    /// Whether the event matches the period, `--provider-id` and `--where`.
-    fn is_selected(&self, event: &FileEvent) -> bool {
+    /// Whether the event matches the period, `--provider-id` and `--where`. Fails if it does so only
+    /// because it lacks a negated field.
+    fn is_selected(&mut self, event: &FileEvent) -> Result<bool> {
         let message = &event.message;
         let PeriodBounds { from, until } = self.period;
         let is_early = from.is_some_and(|from| message.received_at.0 < from.0);
@@ -102,19 +117,25 @@ impl FileReplay<'_> {
         let wanted_id = self.args.provider_id.as_ref();
         let has_other_id = wanted_id.is_some_and(|id| *id != message.provider_id);
         if is_early || is_late || has_other_id {
-            return false;
+            return Ok(false);
         }
 
         let Some(filter) = &self.args.matching.filter else {
-            return true;
+            return Ok(true);
         };
-        filter.matches(&Document::event(&EventParts {
-            event_type: message.event_type.as_deref(),
-            method: &message.method,
-            target: message.path.as_bytes(),
-            headers: &message.headers,
-            body: event.body.clone(),
-        }))
+        let document = message.document(event.body.clone());
+        match (filter.decide(&document), &self.ambiguity) {
+            (Decision::Match, Some(ambiguity)) if ambiguity.concerns(&document) => {
+                let name = printable(&format!("{}/{}", message.source, message.sequence));
+                Err(CommandError::usage(ambiguity.refusal(name)).into())
+            }
+            (decision, _) => {
+                if decision.is_unreadable() {
+                    self.unjudged.add(&message.source, message.sequence);
+                }
+                Ok(decision.is_match())
+            }
+        }
     }
 
     async fn send(&mut self, event: &FileEvent) -> Result<()> {

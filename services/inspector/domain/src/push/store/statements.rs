@@ -164,6 +164,15 @@ hooks_postgres::statements! {
 
     pub(crate) LIST_CANCEL = include_str!("list_cancel.sql");
 
+    /// A subscription's deliveries that wait for an attempt, in the order of their events.
+    pub(crate) PENDING_DELIVERIES =
+        "select id, source, sequence, received_at,
+             replayed and matched_filter_id is null as may_ignore_filter
+         from hooks_relay.deliveries
+         where subscription_id = $subscription_id and state = 'pending'
+             and (received_at, sequence) >= ($received_at::timestamptz, $sequence::bigint)
+         order by received_at, sequence limit $limit";
+
     /// Cancels the deliveries among `$ids` that are in one of `$states`, which may be pending or
     /// failed. Requires the lock on the subscription's cursor row.
     pub(crate) CANCEL_DELIVERIES =

@@ -1,6 +1,7 @@
 //! Counts the events that a subscription would lose if it were deleted, or got another filter. The
 //! events after its cursor have no delivery yet, so only their content tells whether they count.
 
+use super::narrowing::{ExcludedDeliveries, FilterChange};
 use crate::event_log::store::events::{self, SearchHit};
 use crate::push::error::OperatorError;
 use crate::push::store::undelivered::{count_unreadable, have_delivery};
@@ -72,8 +73,8 @@ pub(crate) async fn matching(
     .await
 }
 
-/// Counts the waiting events that the subscription would never get if its filter became
-/// `new_filter`. Existing deliveries don't count, because they are sent whatever the filter is.
+/// Counts the waiting events, with or without a delivery, that the subscription would never get if
+/// its filter became `new_filter`.
 ///
 /// # Errors
 /// If a statement fails.
@@ -83,24 +84,29 @@ pub async fn dropped_by(
     new_filter: Option<&Value>,
     deadline: Instant,
 ) -> Result<WaitingCount, OperatorError> {
-    let old_filter = subscription.settings.r#where.as_ref();
+    let change = FilterChange::between(subscription.settings.r#where.as_ref(), new_filter);
+    let mut deliveries = ExcludedDeliveries::default();
+    let pending = deliveries.read(db, &subscription.id, change.clone(), deadline);
+    Ok(pending.await? + unreached_dropped_by(db, subscription, change, deadline).await?)
+}
+
+/// As [`dropped_by`], but only the events that have no delivery yet.
+pub(super) async fn unreached_dropped_by(
+    db: &Connection,
+    subscription: &Subscription,
+    change: Option<FilterChange>,
+    deadline: Instant,
+) -> Result<WaitingCount, OperatorError> {
     // The cursor of a subscription that keeps up trails the log by a second, which is no backlog.
     let keeps_up = subscription.behind == 0
         && subscription.state == SubscriptionState::Active
         && !subscription.source_paused;
-    if keeps_up || new_filter == old_filter {
-        return Ok(WaitingCount::default());
+    match change {
+        Some(change) if !keeps_up => {
+            count(db, subscription, deadline, move |event| change.drops(event)).await
+        }
+        _ => Ok(WaitingCount::default()),
     }
-    // An invalid filter is never saved.
-    let Some(Ok(new_filter)) = new_filter.map(Filter::try_from) else {
-        return Ok(WaitingCount::default());
-    };
-
-    let old_filter = old_filter.and_then(|filter| Filter::try_from(filter).ok());
-    count(db, subscription, deadline, move |event| {
-        keeps(old_filter.as_ref(), event) && !keeps(Some(&new_filter), event)
-    })
-    .await
 }
 
 /// Whether a filter keeps an event. One that it cannot read is kept until somebody decides on it.
