@@ -9,7 +9,7 @@ use crate::http::error::Error;
 use hooks_core::Timestamp;
 use hooks_core::event::Event;
 use hooks_core::event::delivery::SubscriptionId;
-use hooks_filter::{Document, Exclusion, Filter, RecentEvents, split_types};
+use hooks_filter::{Ambiguity, Document, Exclusion, Filter, RecentEvents, split_types};
 use hooks_inspector_api::push::{ExampleEvent, ExcludedBy, FilterPreview, Subscription};
 use hooks_inspector_api::quantity::counted;
 use hooks_postgres::Connection;
@@ -233,14 +233,16 @@ pub(crate) async fn try_filter(
     task.await.map_err(|_| Error::Internal)
 }
 
-/// Advice on the likely mistakes in a filter that has excluded events.
+/// Advice on the likely mistakes in a filter.
 fn hint(filter: &Filter, dry_run: &FilterDryRun, recent: &RecentEvents) -> Option<String> {
     let preview = &dry_run.preview;
-    if preview.matching == preview.checked {
+    let matches_all = preview.matching == preview.checked;
+    // A negation of a misspelt field matches every event.
+    if matches_all && (preview.checked == 0 || Ambiguity::of_filter(filter).is_none()) {
         return None;
     }
 
-    let hints = if preview.matching > 0 {
+    let hints = if preview.matching > 0 && !matches_all {
         Vec::from_iter(filter.unmatched_part(recent))
     } else {
         filter.hints(recent)

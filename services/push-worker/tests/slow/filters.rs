@@ -102,13 +102,19 @@ async fn changed_filter_decides_all_events_after_the_cursor() {
             expected.insert(sequence);
         }
     }
-    assert_eq!(delivered(&rig, &id).await, expected);
+
+    // A later change cancels what is still pending, which a killed worker may have sent already.
+    let cancelled = "select sequence from deliveries where state = 'cancelled'";
+    let cancelled = rig.db.query(cancelled, &[]).await;
+    let cancelled: BTreeSet<i64> = cancelled.iter().map(|row| row.get(0)).collect();
+    assert!(cancelled.iter().all(|sequence| *sequence <= changes[9]));
+    assert_eq!(&delivered(&rig, &id).await | &cancelled, expected);
 
     let received = receiver.requests();
     let received = received
         .iter()
         .filter_map(|request| request.header("X-Hooks-Sequence")?.parse().ok());
-    assert_eq!(received.collect::<BTreeSet<i64>>(), expected);
+    assert_eq!(&received.collect::<BTreeSet<i64>>() | &cancelled, expected);
     second.signal(Signal::Term);
     assert!(second.wait_exit(TIMEOUT).await.success());
 }

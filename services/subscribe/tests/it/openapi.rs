@@ -72,6 +72,7 @@ async fn responses_have_the_documented_members() {
                 "next",
                 "hints",
                 "searched_to",
+                "unreadable",
             ]
             .map(str::to_owned),
         );

@@ -55,7 +55,7 @@ async fn only_administrators_are_told_of_the_scan() {
 }
 
 #[tokio::test]
-async fn events_without_a_negated_field_are_counted_apart_and_can_be_kept() {
+async fn negation_keeps_events_without_the_field_and_names_a_misspelt_one() {
     let relay = push_relay(SHOP).await;
     let bodies = [
         r#"{"meta": {"app": "ours"}}"#,
@@ -65,17 +65,12 @@ async fn events_without_a_negated_field_are_counted_apart_and_can_be_kept() {
     ];
     store(&relay, &bodies).await;
 
-    let filter = ["--where", "meta.app!=other"];
-    let try_filter = [&["filters", "try", "shop"], &filter[..]].concat();
-    let preview = relay.ctl(&try_filter).await;
-    assert_eq!(preview.stdout.matches("field is missing").count(), 2);
-    assert!(
-        preview.stderr.contains("leaves out 2 events"),
-        "{preview:?}"
-    );
+    let misspelt = ["filters", "try", "shop", "--where", "meta.ap!=other"];
+    let preview = relay.ctl(&misspelt).await;
+    assert!(preview.stderr.contains("no field `meta.ap`"), "{preview:?}");
 
-    let lenient = ["--after", "0", "--where", code(&preview.stderr, "{")];
-    relay.add_subscription("shop", "app", &lenient).await;
+    let filter = ["--after", "0", "--where", "meta.app!=other"];
+    relay.add_subscription("shop", "app", &filter).await;
     expect_states(&relay, "delivered delivered delivered").await;
 
     let show = relay
@@ -87,26 +82,6 @@ async fn events_without_a_negated_field_are_counted_apart_and_can_be_kept() {
     );
     follow(&relay, &show.stderr, "deliver it anyway").await;
     arrivals(&relay, "/app", 4).await;
-}
-
-#[tokio::test]
-async fn filter_that_keeps_missing_fields_loses_no_event_with_a_list() {
-    let relay = push_relay(SHOP).await;
-    let bodies = [
-        r#"{"items": [{"sku": "A"}]}"#,
-        r#"{"items": [{"sku": "A"}, {"sku": "B"}]}"#,
-        "{}",
-    ];
-    store(&relay, &bodies).await;
-
-    let try_filter = ["filters", "try", "shop", "--where", "items.sku!=A"];
-    let preview = relay.ctl(&try_filter).await;
-    let lenient = ["--after", "0", "--where", code(&preview.stderr, "{")];
-    relay.add_subscription("shop", "app", &lenient).await;
-
-    let delivered = "select string_agg(sequence::text, ' ' order by sequence) from deliveries
-        where state = 'delivered'";
-    relay.db.wait_for(delivered, "2 3").await;
 }
 
 #[tokio::test]

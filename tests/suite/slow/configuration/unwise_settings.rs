@@ -6,6 +6,10 @@ const YAML: &str = r#"
 body_size_limit: 25MiB
 ingest: {byte_budget: 48MiB}
 subscribe: {backfill_reads: 1}
+push:
+  subscriptions:
+    no-value: {source: token-in-body, url: "https://example.com/", where: }
+    comma: {source: token-in-body, url: "https://example.com/", where: "amount>=1,000"}
 sources:
   markup-in-handshake:
     secret: example

@@ -194,9 +194,17 @@ async fn retry_resume_and_recovery_send_only_existing_deliveries() {
 
     assert_output(&relay, "deliveries retry shop/2", 3, "no deliveries").await;
 
-    relay
-        .ctl(&["subscriptions", "update", "acme", "--where", "tenant=hooli"])
-        .await;
+    let update = "subscriptions update acme --where tenant=hooli";
+    assert_output(&relay, update, 2, "drops 1 waiting event").await;
+    assert_output(
+        &relay,
+        &format!("{update} --yes"),
+        0,
+        "drops 1 waiting event",
+    )
+    .await;
+    let replay = "replay shop/1 --subscription acme --ignore-filter";
+    assert_output(&relay, replay, 1, "500").await;
     assert_output(
         &relay,
         "deliveries retry --all --yes",
@@ -204,14 +212,14 @@ async fn retry_resume_and_recovery_send_only_existing_deliveries() {
         "current filter excludes 1 of them",
     )
     .await;
-    expect(&relay, "shop/1:2").await;
+    expect(&relay, "shop/1:3").await;
 
     relay.ctl(&["subscriptions", "pause", "acme"]).await;
     relay.ctl(&["subscriptions", "resume", "acme"]).await;
-    expect(&relay, "shop/1:3").await;
+    expect(&relay, "shop/1:4").await;
 
     assert_output(&relay, "deliveries retry shop/1", 1, "500 Internal").await;
-    expect(&relay, "shop/1:4").await;
+    expect(&relay, "shop/1:5").await;
     relay
         .db
         .wait_for("select cycle_attempts from deliveries", "1")
@@ -227,5 +235,45 @@ async fn retry_resume_and_recovery_send_only_existing_deliveries() {
     relay.receiver.respond("/acme", Script::status(200));
     store(&relay, "excluded", "globex").await;
     store(&relay, "matching", "hooli").await;
-    expect(&relay, "shop/1:5 shop/5:1").await;
+    expect(&relay, "shop/1:6 shop/5:1").await;
+}
+
+/// More deliveries than one statement lists, with two sources that share times and numbers.
+#[tokio::test]
+async fn changed_filter_covers_a_long_backlog() {
+    let relay = start(200).await;
+    relay
+        .ctl(&["subscriptions", "update", "acme", "--unset", "where"])
+        .await;
+    relay.ctl(&["subscriptions", "pause", "acme"]).await;
+    store_event(&relay, "door", &[], br#"{"tenant":"globex"}"#).await;
+
+    let copies = "
+        with copied as (
+            insert into events
+            select (jsonb_populate_record(null::events, to_jsonb(event) || jsonb_build_object(
+                'source', copy.source, 'sequence', n, 'event_id', concat('evt_', copy.source, n),
+                'provider_id', null))).*
+            from generate_series(100, 10199) n
+            join events event on event.source = 'shop' and event.sequence = 1 + n % 2
+            join (values ('shop', 10199), ('door', 109)) copy (source, last) on n <= copy.last
+            returning source, sequence, received_at)
+        insert into deliveries (
+            id, subscription_id, source, sequence, received_at, state, next_attempt_at,
+            from_other_source)
+        select concat('dlv_', copied.source, sequence), id, copied.source, sequence, received_at,
+            'pending', now(), copied.source = 'door'
+        from copied, subscriptions";
+    assert_eq!(relay.db.execute(copies, &[]).await, 10_110);
+
+    let update = "subscriptions update acme --where tenant=acme --yes";
+    assert_output(&relay, update, 0, "The new filter drops").await;
+
+    let states = "select string_agg(concat(state, ' ', n), ', ' order by state) from (
+        select concat(state, sequence % 2) as state, count(*) as n from deliveries
+        where sequence >= 100 group by 1) counted";
+    relay
+        .db
+        .wait_for(states, "cancelled1 5055, pending0 5055")
+        .await;
 }

@@ -208,7 +208,7 @@ async fn filter_script_search_and_erasure_read_the_declared_character_set() {
     let script = relay.config.dir().join("copy.js");
     let code = "function handler(webhook) { webhook.payload = {name: webhook.payload.name}; return webhook; }";
     std::fs::write(&script, code).expect("a file");
-    let script = format!("--transform-file={}", script.display());
+    let script = format!("--transform={}", script.display());
     relay
         .add_subscription("shop", "ipn", &["--where", "name=Šimek", &script])
         .await;

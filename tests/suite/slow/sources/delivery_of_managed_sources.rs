@@ -135,7 +135,13 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
     relay.db.age_events("pay", "2 hours").await;
     assert_eq!(maintain(&relay, "pay").await, 2);
 
-    change(&relay, "PATCH", "/pay", json!({"retention": "1h"})).await;
+    let shorter = json!({"retention": "1h"});
+    let refused = relay
+        .call(ADMIN, "PATCH", "/api/sources/pay", shorter)
+        .await;
+    assert_eq!(refused.json()["error"]["code"], "events_would_expire");
+    let accepted = json!({"retention": "1h", "keep_stored_events": false});
+    change(&relay, "PATCH", "/pay", accepted).await;
     assert_eq!(maintain(&relay, "pay").await, 0);
 }
 
@@ -402,6 +408,7 @@ async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted()
 
     relay.db.age_events("gate", "2 hours").await;
     assert_eq!(maintain(&relay, "gate").await, 1);
-    change(&relay, "PATCH", "/gate", json!({"retention": "1h"})).await;
+    let accepted = json!({"retention": "1h", "keep_stored_events": false});
+    change(&relay, "PATCH", "/gate", accepted).await;
     assert_eq!(maintain(&relay, "gate").await, 0);
 }

@@ -9,8 +9,13 @@ const NEGATE: &str =
 
 #[tokio::test]
 async fn short_form_of_every_release_is_stored_as_what_it_meant() {
-    for release in ["1.2.0", "2.0.0", "2.1.0"] {
-        let Upgrade { relay, .. } = Upgrade::migrate_edited(release, NEGATE).await;
+    let in_1_x = &NEGATE.replace("subscriptions", "push_subscriptions");
+    for (release, negate) in [
+        ("1.2.0", in_1_x.as_str()),
+        ("2.0.0", NEGATE),
+        ("2.1.0", NEGATE),
+    ] {
+        let Upgrade { relay, .. } = Upgrade::migrate_edited(release, negate).await;
 
         let query =
             "select name, filter::text from subscriptions where name in ('debounced', 'down')";
@@ -21,7 +26,7 @@ async fn short_form_of_every_release_is_stored_as_what_it_meant() {
 
         let predating =
             "select id from deliveries join subscription_cursors using (subscription_id)
-            where state = 'pending' and matched_filter_id <> filter_id";
+            where deliveries.state = 'pending' and matched_filter_id <> filter_id";
         assert_eq!(
             rows_as_text(&relay.db, predating).await,
             [""; 0],
@@ -70,7 +75,7 @@ async fn index_of_the_previous_release_is_replaced() {
     // The dump's index doesn't have this name, just as that release would have indexed another one.
     let as_form = "update events set body = 'charset=windows-1252&name=J%FCrgen',
             headers = convert_to(E'Content-Type:application/x-www-form-urlencoded\\n', 'UTF8')
-        where source = 'archive' and sequence = 500";
+        where source = 'archive' and sequence = 970";
     let Upgrade { mut relay, .. } = Upgrade::migrate_edited("2.1.0", as_form).await;
     relay.start(&[Program::Inspector, Program::Subscribe]).await;
 

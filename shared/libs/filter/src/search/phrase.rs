@@ -2,7 +2,7 @@
 
 use super::folding::Folding;
 use super::precheck::Needle;
-use super::words::{Words, is_punctuation};
+use super::words::{Words, without_punctuation};
 use std::ops::Range;
 
 /// A bare value, folded and divided into words.
@@ -20,7 +20,7 @@ pub(super) struct Phrase {
 impl Phrase {
     pub fn new(value: &str) -> Self {
         let whole = Folding::Strict.fold(value).trim().to_owned();
-        let text = match whole.trim_matches(|c: char| c == ' ' || is_punctuation(c)) {
+        let text = match without_punctuation(&whole) {
             "" => whole.clone(),
             trimmed => trimmed.to_owned(),
         };

@@ -114,10 +114,24 @@ pub fn is_in_word(character: char) -> bool {
     character.is_alphanumeric() || character == '_' || is_mark(character)
 }
 
-/// Whether a character can stand around a word in prose, as commas, quotes and brackets do.
-pub(super) fn is_punctuation(character: char) -> bool {
+/// The text without the commas, quotes, brackets and the like around it. What begins `-5`, `.5`,
+/// `#1001` or `@ada` is no punctuation.
+pub(super) fn without_punctuation(text: &str) -> &str {
+    let mut rest = text.trim_end_matches(is_punctuation);
+    while let Some(after) = rest.strip_prefix(is_punctuation) {
+        let begins_number =
+            rest.starts_with(['-', '.']) && after.starts_with(|c: char| c.is_ascii_digit());
+        if begins_number || rest.starts_with(['#', '@']) {
+            break;
+        }
+        rest = after;
+    }
+    rest
+}
+
+fn is_punctuation(character: char) -> bool {
     let category = CodePointMapData::<GeneralCategory>::new().get(character);
-    matches!(character, '<' | '>')
+    matches!(character, ' ' | '<' | '>')
         || (character != '_' && GeneralCategoryGroup::Punctuation.contains(category))
 }
 

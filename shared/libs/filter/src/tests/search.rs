@@ -153,6 +153,8 @@ fn punctuation_around_a_word_is_no_part_of_it() {
     for search in [
         "Jürgen <m@example.de>",
         "Müller, Hans",
+        "(-1)",
+        "#1",
         r#"{"body": {"n": 1}} Hans"#,
     ] {
         assert!(!finds(search, "application/json", body), "{search}");
