@@ -1,7 +1,8 @@
 -- Schema 119: the search index reads a form in the character set that it declares.
 --
 -- Before this file, `hooksctl migrate` stores as JSON each filter in the short form whose
--- translation has changed, so that it keeps its meaning.
+-- translation has changed, so that it keeps its meaning. This version also marks the trigger
+-- `cancel_excluded` of repeatable/push.sql.
 
 select hooks_relay.lock_for_migration('hooks_relay.search_terms');
 

@@ -334,6 +334,25 @@ when (
     or (old.debounce is null) <> (new.debounce is null)
 ) execute function hooks_relay.change_filter();
 
+-- Cancels a delivery instead of retrying it, if a new filter has excluded its event while it was
+-- being sent. The inspector marks it with the nil UUID, which lasts only until that claim ends.
+create or replace function hooks_relay.cancel_excluded() returns trigger language plpgsql as $$
+begin
+    new.matched_filter_id := null;
+    if new.state = 'pending' then
+        new.state := 'cancelled';
+        new.completed_at := clock_timestamp();
+    end if;
+    return new;
+end
+$$;
+
+create or replace trigger cancel_excluded
+before update of state on hooks_relay.deliveries
+for each row
+when (old.matched_filter_id = '00000000-0000-0000-0000-000000000000' and new.state <> 'processing')
+execute function hooks_relay.cancel_excluded();
+
 -- Deletes the credentials of a deleted subscription, and rejects a new URL that would get the old
 -- URL's credentials without a check. The inspector checks them and encrypts them again with every
 -- edit, so an unchanged ciphertext shows that the edit has bypassed the inspector.

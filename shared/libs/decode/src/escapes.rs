@@ -35,6 +35,9 @@ enum Reading {
     Plain,
 }
 
+/// Reads the start of a text, and appends the value of the escape that stands there.
+type Read = fn(&[u8], &mut Vec<u8>) -> Reading;
+
 impl Escapes {
     /// Removes one layer. Invalid escapes stay as they are. None if the text has no others.
     pub fn decode(self, text: &str) -> Option<String> {
@@ -59,7 +62,7 @@ impl Escapes {
 
     /// Visits the position of each possible escape, with what stands there and its value.
     fn each(self, text: &[u8], mut visit: impl FnMut(usize, Reading, &[u8]) -> ControlFlow<()>) {
-        let (first_byte, read): (u8, fn(&[u8], &mut Vec<u8>) -> Reading) = match self {
+        let (first_byte, read): (u8, Read) = match self {
             Self::Json => (b'\\', read_json),
             Self::Percent => (b'%', read_percent),
             Self::Html => (b'&', read_entity),

@@ -6,13 +6,15 @@
 use crate::document::Document;
 use crate::filter::Filter;
 use crate::search::EventSearch;
-use crate::short::{ShortForm, Translation, write_value};
+use crate::short::{ShortForm, Term, Translation, write_value};
 
 /// The two meanings of a text in the short form that has a negation.
 #[derive(Debug, Clone)]
 pub struct Ambiguity {
     wide: Filter,
     narrow: Filter,
+    /// The names of the negated fields, for the message.
+    fields: String,
     /// The search's bare values, each after a space.
     values: String,
 }
@@ -21,15 +23,24 @@ impl Ambiguity {
     /// The meanings of a search. None if it has only one.
     pub fn of_search(search: &EventSearch) -> Option<Self> {
         let conditions = ShortForm(search.conditions().to_vec());
-        let narrow = conditions.translate(Translation::RequiringFields).ok()?;
-        let narrow = Filter::parse(&narrow).ok()?;
-        let wide = search.filter().filter(|wide| **wide != narrow)?.clone();
+        let requiring = conditions.translate(Translation::RequiringFields).ok()?;
+        let requiring = Filter::parse(&requiring).ok()?;
+        let wide = search.filter().filter(|wide| **wide != requiring)?.clone();
+        // Alone, that filter also matches a list in which only some elements have the value.
+        let narrow =
+            Filter::parse(&format!(r#"{{"$and":[{requiring},{wide}]}}"#)).unwrap_or(requiring);
+
+        let fields = conditions.0.iter().filter_map(|term| match term {
+            Term::Field { name, path, test } => test.opposite(path).map(|_| name.as_str()),
+            Term::Word(_) => None,
+        });
 
         let values = search.values().iter();
         let values = values.map(|value| format!(" {}", write_bare(value)));
         Some(Self {
             wide,
             narrow,
+            fields: Vec::from_iter(fields).join(" or "),
             values: values.collect(),
         })
     }
@@ -54,12 +65,12 @@ impl Ambiguity {
         let Self {
             wide,
             narrow,
+            fields,
             values,
         } = self;
         format!(
-            "{event} matches only because it lacks a field that is negated, so say what you mean. \
-             For only the events that have the field, write `{narrow}{values}`. To include those \
-             without it, write `{wide}{values}`"
+            "the event {event} matches only because it lacks a part of the path {fields}. To leave \
+             out such events, write `{narrow}{values}`. To include them, write `{wide}{values}`"
         )
     }
 }

@@ -166,6 +166,17 @@ impl Document {
         self.body().is_some()
     }
 
+    /// Why not even the body's words can be searched, as those of XML and broken JSON can. Calling
+    /// this parses the body.
+    pub fn undecodable(&self) -> Option<UnreadableBody> {
+        let reason = *self.event_object()?.parsed().as_ref().err()?;
+        let has_words = matches!(
+            reason,
+            UnreadableBody::OtherType | UnreadableBody::BrokenJson
+        );
+        (!has_words).then_some(reason)
+    }
+
     /// Whether conditions on the event's type are undecided, because it may be in a broken body.
     pub fn has_unknown_type(&self) -> bool {
         self.root().is_unknown("type")

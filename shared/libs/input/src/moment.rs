@@ -11,7 +11,7 @@ use jiff::tz::{Offset, TimeZone};
 use std::time::Duration;
 use time::{OffsetDateTime, UtcOffset};
 
-const EXPECTED: &str = "write how long ago (2h), a date (2026-05-09, yesterday), a time (9:00), \
+const EXPECTED: &str = "write how long ago (2h), a date (2026-05-09, 9 May, yesterday), a time (9:00, 9am), \
     both ('2026-05-09 14:00 UTC') or a Unix time";
 const OUT_OF_RANGE: &str = "must be in the years 1970 to 9999";
 
@@ -107,11 +107,11 @@ enum Form {
 impl Moment {
     /// This moment as the end of a period. `zone` is the one in which it was parsed.
     ///
-    /// After a start with a day, a time of day is the first such time, and the same day again is its
-    /// end. Otherwise, at noon, "from 9:00 until 17:00" ends today.
+    /// After a start with a day, a time of day is the first such time, by default in the start's zone,
+    /// and the same day again is its end. Otherwise, at noon, "from 9:00 until 17:00" ends today.
     pub fn as_end(self, start: Option<Self>, zone: &Zone) -> OffsetDateTime {
         let Some(start) = start else { return self.at };
-        let zone = self.offset.map_or_else(|| zone.0.clone(), TimeZone::fixed);
+        let zone = (self.offset.or(start.offset)).map_or_else(|| zone.0.clone(), TimeZone::fixed);
 
         let end = match (start.form, self.form) {
             (Form::Day | Form::DayAndTime, Form::Time(time)) => first_after(start.at, time, &zone),
@@ -418,6 +418,11 @@ mod tests {
             ("2027-01-02 14:00", "14:00", datetime!(2027-01-03 13:00 UTC)),
             ("2027-01-02 23:00", "1am", datetime!(2027-01-03 0:00 UTC)),
             ("2027-01-02", "9:00 UTC", datetime!(2027-01-02 9:00 UTC)),
+            (
+                "2027-01-02 14:00 UTC",
+                "15:00",
+                datetime!(2027-01-02 15:00 UTC),
+            ),
             ("yesterday", "9:00", datetime!(2027-01-04 8:00 UTC)),
             ("yesterday", "yesterday", datetime!(2027-01-04 23:00 UTC)),
             ("2027-01-04", "4 January", datetime!(2027-01-04 23:00 UTC)),

@@ -2,6 +2,7 @@
 
 use crate::support::unreadable_events::{JSON, by_subscription, run};
 use crate::support::{push_relay, store_event};
+use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::Script;
 use hooks_testkit::relay::ADMIN;
 use hooks_testkit::{TIMEOUT, until};
@@ -90,4 +91,39 @@ async fn narrowed_filter_sends_no_retry_of_another_customer() {
     let mut received = Vec::from_iter(relay.receiver.requests().into_iter().map(|it| it.body));
     received.sort();
     assert_eq!(received, [bodies[0].as_bytes(), bodies[2].as_bytes()]);
+}
+
+#[tokio::test]
+async fn open_request_that_a_new_filter_excludes_ends_but_is_not_retried() {
+    let relay = push_relay("  shop: {verifier: generic_api_key, secret: KEY}").await;
+    let gate = Gate::closed();
+    let held = gate.clone();
+    relay.receiver.respond_with("/acme", move |request| {
+        let status = request.json()["status"].as_u64().expect("a status");
+        Script::status(status as u16).after(held.clone())
+    });
+    let options = ["--retry=1h", "--max-in-flight=3", "--ordering-key=key"];
+    relay.add_subscription("shop", "acme", &options).await;
+
+    // The last one waits behind the first.
+    for (tenant, key, status) in [
+        ("globex", 1, 500),
+        ("globex", 2, 200),
+        ("acme", 3, 500),
+        ("acme", 1, 200),
+    ] {
+        let body = json!({"tenant": tenant, "key": key, "status": status}).to_string();
+        store_event(&relay, "shop", &[JSON], body.as_bytes()).await;
+    }
+    relay.receiver.wait_for(3, TIMEOUT).await;
+
+    run(&relay, "subscriptions update acme --where tenant=acme").await;
+    gate.release(4);
+
+    let states =
+        "select string_agg(concat(state, ':', attempts), ' ' order by sequence) from deliveries";
+    relay
+        .db
+        .wait_for(states, "cancelled:1 delivered:1 pending:1 delivered:1")
+        .await;
 }

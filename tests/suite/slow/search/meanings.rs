@@ -234,4 +234,12 @@ async fn filter_script_search_and_erasure_read_the_declared_character_set() {
             .await;
         assert_eq!(found.len(), 1, "{search}");
     }
+
+    store_event(&relay, "shop", &[FORM], b"name=%8Aimek").await;
+    until_indexed(&relay, 2).await;
+    let words = run(&relay, "events list shop Šimek").await;
+    assert!(
+        words.stderr.contains("cannot read the body: shop/2."),
+        "{words:?}"
+    );
 }

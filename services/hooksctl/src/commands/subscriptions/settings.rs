@@ -14,9 +14,8 @@ use serde_json::Value;
 pub struct SubscriptionOptions {
     /// Only matching events: 'type=push amount>=1000'
     ///
-    /// In the short form or as JSON. A changed filter applies to new events, and to those that the
-    /// subscription has not reached yet. `hooksctl filters try` shows which of the last events
-    /// match.
+    /// In the short form or as JSON. A changed filter also applies to the events that are waiting or
+    /// retrying. `hooksctl filters try` shows which of the last events match.
     #[arg(long, value_parser = filter, value_name = "FILTER")]
     r#where: Option<Value>,
     #[command(flatten)]

@@ -1,22 +1,20 @@
 //! Cancels any number of deliveries, as a [bulk action](super::bulk_action).
 
 use super::bulk_action::{self, ActionKey, NewStep, Run, Step};
+use super::cancelling::{audit_entry, cancel};
 use super::deliveries::{CANCELLABLE, backlog};
 use super::error::OperatorError;
 use super::rights::{OperatorAction, authorize};
 use super::store::deliveries::{CancelScope, plan_cancel};
-use super::store::statements::{
-    CANCEL_DELIVERIES, END_FAILING, LIST_CANCEL, NOTE_CANCELLATION, SKIP_BACKLOG,
-};
+use super::store::statements::{END_FAILING, LIST_CANCEL, NOTE_CANCELLATION, SKIP_BACKLOG};
 use super::subscriptions::{self, waiting};
 use super::transaction::lock;
 use crate::store::audit::{Actor, AuditEntry, record};
 use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_inspector_api::audit::AuditAction;
 use hooks_inspector_api::push::Delivery;
-use hooks_postgres::{Connection, FromRow, query};
+use hooks_postgres::{Connection, query};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use std::time::Instant;
 use time::OffsetDateTime;
 
@@ -99,12 +97,6 @@ struct CancelWork {
     /// The source for which the step needs rights. `None` stands for every source.
     source: Option<String>,
     ids: Vec<DeliveryId>,
-}
-
-#[derive(FromRow)]
-struct CancelledEvent {
-    source: String,
-    sequence: i64,
 }
 
 /// Counts what a cancellation would affect.
@@ -318,46 +310,4 @@ async fn cancel_step(
     };
     let action = OperatorAction::Deliveries(step.work.source.as_deref());
     step.commit(db, actor, action, step.remaining(), work).await
-}
-
-/// Cancels those of a subscription's deliveries that are pending. Requires the lock on its cursor row.
-pub(super) async fn cancel_pending(
-    db: &Connection,
-    actor: &Actor,
-    subscription_id: &SubscriptionId,
-    ids: &[DeliveryId],
-) -> Result<(), OperatorError> {
-    cancel(db, actor, subscription_id, ids, &[DeliveryState::Pending]).await?;
-    db.run(query!(END_FAILING { subscription_id })).await?;
-    Ok(())
-}
-
-/// Cancels the deliveries that are in one of these states, and returns their number.
-async fn cancel(
-    db: &Connection,
-    actor: &Actor,
-    subscription_id: &SubscriptionId,
-    ids: &[DeliveryId],
-    states: &[DeliveryState],
-) -> Result<i64, OperatorError> {
-    let cancelled: Vec<CancelledEvent> = db.list(query!(CANCEL_DELIVERIES { ids, states })).await?;
-    if !cancelled.is_empty() {
-        db.run(query!(NOTE_CANCELLATION { subscription_id }))
-            .await?;
-    }
-
-    record(db, actor, audit_entry(subscription_id, &cancelled)).await?;
-    Ok(cancelled.len() as i64)
-}
-
-fn audit_entry(subscription: &SubscriptionId, cancelled: &[CancelledEvent]) -> AuditEntry {
-    let name = |event: &CancelledEvent| format!("{}/{}", event.source, event.sequence);
-    let details = json!({
-        "first": cancelled.iter().min_by_key(|event| event.sequence).map(name),
-        "last": cancelled.iter().max_by_key(|event| event.sequence).map(name),
-    });
-
-    AuditEntry::new(AuditAction::DeliveryCancelMany, subscription)
-        .affected(cancelled.len() as i64)
-        .details(details)
 }

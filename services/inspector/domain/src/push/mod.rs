@@ -11,6 +11,7 @@ pub mod batch_replay;
 pub mod bulk_action;
 pub mod bulk_cancel;
 pub mod bulk_retry;
+mod cancelling;
 pub mod cause;
 mod checks;
 pub mod deliveries;

@@ -3,7 +3,8 @@
 
 use super::postings::Term;
 use super::terms::{
-    UNKNOWN_TYPE, UNREADABLE_BODY, bare_term, field_term, header_term, key_term, word_term,
+    UNDECODABLE_BODY, UNKNOWN_TYPE, UNREADABLE_BODY, bare_term, field_term, header_term, key_term,
+    word_term,
 };
 use crate::events::store::index::Table;
 use hooks_core::FieldError;
@@ -94,14 +95,17 @@ impl Search {
 
     /// Whether the search looks for events on which it can't decide, to name them.
     pub fn finds_unreadable(&self) -> bool {
-        !self.skips_unreadable && self.query.filter().is_some()
+        !self.skips_unreadable && !self.query.is_empty()
     }
 
     /// Derives `clauses` from the other fields.
     fn with_clauses(mut self) -> Self {
-        let one = |table, term, may_be_in_body| TermClause {
+        let undecodable = self.finds_unreadable().then_some(UNDECODABLE_BODY);
+        let one = |table, term, may_be_in_body: bool| TermClause {
             table,
-            terms: vec![term],
+            terms: (undecodable.filter(|_| may_be_in_body).into_iter())
+                .chain([term])
+                .collect(),
             may_be_in_body,
         };
 

@@ -16,6 +16,8 @@ pub const PARTIAL: Term = 0;
 pub const UNREADABLE_BODY: Term = 1;
 /// Marks an event that has no type, and a body that is or may be broken.
 pub const UNKNOWN_TYPE: Term = 2;
+/// Marks an event in whose body not even words can be found.
+pub const UNDECODABLE_BODY: Term = 3;
 
 /// An `f64` represents every integer of up to this many digits exactly.
 const MAX_EXACT_DIGITS: usize = 15;
@@ -115,6 +117,8 @@ pub fn event_terms(
             };
             if !is_complete {
                 terms.push(PARTIAL);
+            } else if document.undecodable().is_some() {
+                terms.push(UNDECODABLE_BODY);
             }
 
             terms.sort_unstable();

@@ -181,6 +181,10 @@ impl EventSearch {
     /// Like [`Self::decide`]. `may_precheck` changes only the speed, and never the result.
     pub(crate) fn decide_after(&self, event: &SearchableEvent<'_>, may_precheck: bool) -> Decision {
         let mut missing: Vec<usize> = (0..self.values.len()).collect();
+        // The dash in `Müller – Jürgen` is no word to look for.
+        if !self.whole_values && self.words().next().is_some() {
+            missing.retain(|at| !self.phrases[*at].is_punctuation());
+        }
         if !missing.is_empty() {
             event.each_value_outside_body(&mut |candidate| {
                 self.remove_found(&mut missing, candidate, Phrase::equals)
@@ -206,10 +210,10 @@ impl EventSearch {
             event.each_body_text(visit);
         }
         if missing.is_empty() {
-            decision
-        } else {
-            Decision::Excluded
+            return decision;
         }
+        let hidden = event.document.undecodable();
+        hidden.map_or(Decision::Excluded, Decision::Unreadable)
     }
 
     /// Removes the bare values that match `candidate` from `missing`, which has their positions.

@@ -40,6 +40,10 @@ impl Phrase {
         self.words.iter().map(|word| &self.text[word.clone()])
     }
 
+    pub fn is_punctuation(&self) -> bool {
+        !self.whole.is_empty() && without_punctuation(&self.whole).is_empty()
+    }
+
     /// Whether the phrase is all of a folded text.
     pub fn equals(&self, folded: &str) -> bool {
         [&self.whole, &self.text]

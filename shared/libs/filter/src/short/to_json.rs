@@ -142,8 +142,7 @@ impl JsonTest {
 
 impl FieldTest {
     /// The test with the list after `^=`, `$=` or `*=` split, and a bound such as `.5` written as in
-    /// JSON. Fails for curly quotes, and for a bound with a comma, which may group digits or begin
-    /// the decimals.
+    /// JSON. Fails for curly quotes, and for a bound that only looks like a number.
     fn with_lists_and_numbers(&self, name: &str, path: &[String]) -> Result<Self, FilterErrors> {
         let Self::Compare(operator, value) = self else {
             return Ok(self.clone());
@@ -163,6 +162,13 @@ impl FieldTest {
                 let problem = format!(
                     "the comma in the bound of `{name}` is ambiguous; write a number like 1000 or \
                      1.5, or use double quotes to compare text"
+                );
+                return Err(FilterErrors::single("where", problem));
+            }
+            if is_decorated_number(&value.text) {
+                let problem = format!(
+                    "the bound of `{name}` would be compared as text; write only a number like 1000, \
+                     or use double quotes to compare text"
                 );
                 return Err(FilterErrors::single("where", problem));
             }
@@ -187,7 +193,7 @@ impl FieldTest {
 
     /// The test that this one negates. None if it is no negation, or is `!body?` or the like, which
     /// lacks no field to go through, and is the way to ask for unreadable bodies.
-    fn opposite(&self, path: &[String]) -> Option<Self> {
+    pub(crate) fn opposite(&self, path: &[String]) -> Option<Self> {
         match self {
             Self::Exists(false) if path.len() > 1 => Some(Self::Exists(true)),
             Self::Compare(Operator::NotEqual, value) => {
@@ -288,7 +294,20 @@ fn json_number(text: &str) -> Option<String> {
     if serde_json::from_str::<&RawValue>(text).is_ok() {
         return Some(text.to_owned());
     }
-    Some(number.to_string())
+
+    match text.parse::<f64>() {
+        Ok(float) if text.len() <= f64::DIGITS as usize && float.is_normal() => {
+            Some(float.to_string())
+        }
+        _ => Some(number.to_string()),
+    }
+}
+
+/// Whether the text is a number with a currency, a unit or separators, such as `$5`, `1k` or `1_000`.
+fn is_decorated_number(text: &str) -> bool {
+    let plain = text.replace(['$', '€', '£', '¥', '%', '_', '\''], "");
+    let plain = plain.trim_end_matches(['k', 'K', 'm', 'M']);
+    plain != text && Number::parse(plain.as_bytes()).is_some()
 }
 
 /// The value as a JSON number, `true`, `false` or `null`, if it can mean one in this field.

@@ -140,6 +140,7 @@ fn punctuation_around_a_word_is_no_part_of_it() {
     let body = r#"{"name": "Jürgen Müller", "mail": "jm@example.de", "n": 1}"#;
     for search in [
         "Müller, Jürgen",
+        "Müller – Jürgen",
         "“Jürgen Müller”",
         "„Müller“ (Jürgen).",
         "Jürgen Müller <jm@example.de>",
@@ -165,6 +166,9 @@ fn punctuation_around_a_word_is_no_part_of_it() {
 fn words_are_found_beside_a_field_that_cannot_be_decoded() {
     let form = "application/x-www-form-urlencoded";
     assert!(finds("müller", form, "name=M%C3%BCller&junk=%FF"));
+
+    let search = EventSearch::parse("jürgen").expect("a search");
+    assert!(with_event(form, "name=J%FCrgen", |event| search.decide(event)).is_unreadable());
 }
 
 #[test]

@@ -179,7 +179,7 @@ fn negations_lists_and_bounds_mean_what_they_say() {
         ("headers.size>5", r#"{"headers":{"size":{"$gt":5}}}"#),
         (
             "a>.5 a<\"1,000\"",
-            r#"{"body":{"a":{"$gt":0.50e0,"$lt":"1,000"}}}"#,
+            r#"{"body":{"a":{"$gt":0.5,"$lt":"1,000"}}}"#,
         ),
     ] {
         assert_eq!(json(text), expected, "{text}");
@@ -188,6 +188,8 @@ fn negations_lists_and_bounds_mean_what_they_say() {
     for (text, cause) in [
         ("a>=1,000", "comma"),
         ("a<1,5", "comma"),
+        ("a>=$1000", "as text"),
+        ("a>1k", "as text"),
         ("a=“x y”", "curly quotes"),
     ] {
         let error = Filter::read(text).expect_err(text).to_string();

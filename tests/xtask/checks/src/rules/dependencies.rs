@@ -11,8 +11,9 @@ use crate::repository::{cargo_tree, crates_in, metadata, relative, root, sources
 const SERVICES: [&str; 3] = ["ingest", "subscribe", "push-worker"];
 /// The modules of the core that fewer than two of them use. docs/design/codebase.md#shared-crates
 /// has the reasons.
-const CORE_EXCEPTIONS: [&str; 7] = [
+const CORE_EXCEPTIONS: [&str; 8] = [
     "api::page",
+    "event::search",
     "db::duplicates",
     "db::event_days",
     "db::reschedule",

@@ -173,6 +173,23 @@ hooks_postgres::statements! {
              and (received_at, sequence) >= ($received_at::timestamptz, $sequence::bigint)
          order by received_at, sequence limit $limit";
 
+    /// As [`PENDING_DELIVERIES`], for the deliveries that are being sent.
+    pub(crate) PROCESSING_DELIVERIES =
+        "select id, source, sequence, received_at,
+             replayed and matched_filter_id is null as may_ignore_filter
+         from hooks_relay.deliveries
+         where subscription_id = $subscription_id and state = 'processing'
+         order by claim_expires_at, sequence";
+
+    /// Marks the deliveries among `$ids` that are being sent for the trigger `cancel_excluded`. Locks
+    /// them in the same order as the workers' recorders, to avoid deadlocks.
+    pub(crate) EXCLUDE_PROCESSING =
+        "update hooks_relay.deliveries set matched_filter_id = '00000000-0000-0000-0000-000000000000'
+         where id = any(array(
+             select id from hooks_relay.deliveries
+             where id = any($ids::text[]) and (state = 'processing') is true
+             order by id collate \"C\" for no key update))";
+
     /// Cancels the deliveries among `$ids` that are in one of `$states`, which may be pending or
     /// failed. Requires the lock on the subscription's cursor row.
     pub(crate) CANCEL_DELIVERIES =

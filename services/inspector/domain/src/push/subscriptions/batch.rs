@@ -4,8 +4,10 @@
 //! take seconds. [`commit`] then locks the subscriptions. If they haven't changed since the caller
 //! read them, the checks still hold.
 
+use super::narrowing::ExcludedDeliveries;
 use super::{
-    CreatedSubscription, PreparedSubscription, SettingsEdit, check, list, remove, save, waiting,
+    CreatedSubscription, OnLoss, PreparedSubscription, SettingsEdit, check, drop_excluded, list,
+    remove, save, waiting,
 };
 use crate::event_log::store::time_limit::allow_longer;
 use crate::push::checks::SettingsContext;
@@ -199,6 +201,10 @@ impl<'a> Step<'a> {
                 changes,
                 edit,
             } => {
+                // `verify` has found no loss, but an excluded request may be open.
+                let excluded = ExcludedDeliveries::default();
+                drop_excluded(db, context, &before.id, edit, excluded, OnLoss::Accept).await?;
+
                 let keys = OpenDeliveryKeys::default();
                 save(db, context, &before.id, edit, changes, keys).await?;
             }

@@ -1,13 +1,15 @@
-//! Applies a changed filter to the deliveries that wait for an attempt, because a change covers every
+//! Applies a changed filter to the open deliveries, because a change covers every
 //! event that hasn't arrived yet (docs/design/delivery.md#changing-a-filter).
 
 use crate::event_log::store::events::{self, SearchHit};
-use crate::push::bulk_cancel;
+use crate::push::cancelling::cancel;
 use crate::push::error::OperatorError;
-use crate::push::store::statements::PENDING_DELIVERIES;
+use crate::push::store::statements::{
+    END_FAILING, EXCLUDE_PROCESSING, PENDING_DELIVERIES, PROCESSING_DELIVERIES,
+};
 use crate::store::audit::Actor;
 use hooks_core::event::decode_headers;
-use hooks_core::event::delivery::{DeliveryId, SubscriptionId};
+use hooks_core::event::delivery::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::timing::day::Day;
 use hooks_filter::{Decision, Document, Filter};
 use hooks_inspector_api::push::WaitingCount;
@@ -47,7 +49,7 @@ impl FilterChange {
         excludes(&self.new) && !self.old.as_ref().is_some_and(excludes)
     }
 
-    fn cancels(&self, delivery: &PendingDelivery, hit: &SearchHit) -> bool {
+    fn cancels(&self, delivery: &OpenDelivery, hit: &SearchHit) -> bool {
         let headers = decode_headers(&hit.headers);
         let event = Document::event(&hit.filter_input(&headers));
 
@@ -58,7 +60,7 @@ impl FilterChange {
 }
 
 #[derive(Debug, Clone, FromRow)]
-struct PendingDelivery {
+struct OpenDelivery {
     id: DeliveryId,
     source: String,
     sequence: i64,
@@ -67,7 +69,7 @@ struct PendingDelivery {
     may_ignore_filter: bool,
 }
 
-impl PendingDelivery {
+impl OpenDelivery {
     fn is_read_with(&self, next: &Self) -> bool {
         self.source == next.source
             && self.sequence < next.sequence
@@ -75,18 +77,20 @@ impl PendingDelivery {
     }
 }
 
-/// The pending deliveries that a change excludes.
+/// The open deliveries that a change excludes.
 #[derive(Default)]
 pub(super) struct ExcludedDeliveries {
     change: Option<FilterChange>,
     /// Whether each delivery that has been examined is excluded.
     examined: HashMap<DeliveryId, bool>,
-    /// Those that were pending and excluded at the last [`Self::read`].
-    ids: Vec<DeliveryId>,
+    /// The excluded ones that were pending at the last [`Self::read`].
+    pending: Vec<DeliveryId>,
+    /// The excluded ones that were being sent then.
+    processing: Vec<DeliveryId>,
 }
 
 impl ExcludedDeliveries {
-    /// Examines the deliveries that are not known yet, and counts the excluded ones. Call it before
+    /// Examines the deliveries that are not known yet, and counts the excluded pending ones. Call it before
     /// locking the subscription, to do the slow work, and again under the lock.
     pub async fn read(
         &mut self,
@@ -99,19 +103,24 @@ impl ExcludedDeliveries {
             self.examined.clear();
         }
         self.change = change;
-        self.ids.clear();
+        self.pending.clear();
+        self.processing.clear();
         let Some(change) = &self.change else {
             return Ok(WaitingCount::default());
         };
 
+        // In this order, a delivery whose attempt fails in between is listed.
+        let processing: Vec<OpenDelivery> = db
+            .list(query!(PROCESSING_DELIVERIES { subscription_id }))
+            .await?;
         let pending = list_pending(db, subscription_id).await?;
-        let mut unknown = pending.clone();
+        let mut unknown = [&processing[..], &pending].concat();
         unknown.retain(|delivery| !self.examined.contains_key(&delivery.id));
 
         let mut rest = &unknown[..];
         while Instant::now() < deadline
             && let Some(next) = rest[..rest.len().min(BATCH)]
-                .chunk_by(PendingDelivery::is_read_with)
+                .chunk_by(OpenDelivery::is_read_with)
                 .next()
         {
             let results = examine(db, change, next).await?;
@@ -119,24 +128,40 @@ impl ExcludedDeliveries {
             self.examined.extend(results);
         }
 
-        let ids = pending.into_iter().map(|delivery| delivery.id);
-        self.ids
-            .extend(ids.filter(|id| self.examined.get(id) == Some(&true)));
+        let excluded = |deliveries: Vec<OpenDelivery>| {
+            let ids = deliveries.into_iter().map(|delivery| delivery.id);
+            ids.filter(|id| self.examined.get(id) == Some(&true))
+                .collect()
+        };
+        (self.pending, self.processing) = (excluded(pending), excluded(processing));
         Ok(WaitingCount {
-            events: self.ids.len() as i64,
+            events: self.pending.len() as i64,
             unchecked: rest.len() as i64,
         })
     }
 
-    /// Cancels them. The subscription must have been locked since the last [`Self::read`].
+    /// Cancels the pending ones now, and the others if their request fails. The subscription must
+    /// have been locked since the last [`Self::read`].
     pub async fn cancel(
         &self,
         db: &Connection,
         actor: &Actor,
         subscription_id: &SubscriptionId,
     ) -> Result<(), OperatorError> {
-        if !self.ids.is_empty() {
-            bulk_cancel::cancel_pending(db, actor, subscription_id, &self.ids).await?;
+        let mut ids = self.pending.clone();
+        if !self.processing.is_empty() {
+            let query = query!(EXCLUDE_PROCESSING {
+                ids: self.processing
+            });
+            // Those that weren't marked have ended meanwhile, and may be pending again.
+            if db.run(query).await? < self.processing.len() as u64 {
+                ids.extend_from_slice(&self.processing);
+            }
+        }
+
+        if !ids.is_empty() {
+            cancel(db, actor, subscription_id, &ids, &[DeliveryState::Pending]).await?;
+            db.run(query!(END_FAILING { subscription_id })).await?;
         }
         Ok(())
     }
@@ -145,8 +170,8 @@ impl ExcludedDeliveries {
 async fn list_pending(
     db: &Connection,
     subscription_id: &SubscriptionId,
-) -> Result<Vec<PendingDelivery>, OperatorError> {
-    let mut all: Vec<PendingDelivery> = Vec::new();
+) -> Result<Vec<OpenDelivery>, OperatorError> {
+    let mut all: Vec<OpenDelivery> = Vec::new();
     loop {
         // Events of different sources can share a position, so each page repeats the last one.
         let last = all.last().map(|last| (last.received_at, last.sequence));
@@ -162,7 +187,7 @@ async fn list_pending(
             sequence,
             limit: LISTED
         });
-        let page: Vec<PendingDelivery> = db.list(query).await?;
+        let page: Vec<OpenDelivery> = db.list(query).await?;
         let is_last = page.len() < LISTED as usize;
         all.extend(page);
         if is_last {
@@ -176,7 +201,7 @@ async fn list_pending(
 async fn examine(
     db: &Connection,
     change: &FilterChange,
-    deliveries: &[PendingDelivery],
+    deliveries: &[OpenDelivery],
 ) -> Result<Vec<(DeliveryId, bool)>, OperatorError> {
     let mut deliveries = deliveries.to_vec();
     let first = &deliveries[0];
@@ -194,7 +219,7 @@ async fn examine(
     let task = tokio::task::spawn_blocking(move || {
         let stored = hits.iter().filter(|hit| hit.row.erased_at.is_none());
         let stored: HashMap<i64, &SearchHit> = stored.map(|hit| (hit.row.sequence, hit)).collect();
-        let judge = |delivery: PendingDelivery| {
+        let judge = |delivery: OpenDelivery| {
             let hit = stored.get(&delivery.sequence);
             let is_excluded = hit.is_some_and(|hit| change.cancels(&delivery, hit));
             (delivery.id, is_excluded)
