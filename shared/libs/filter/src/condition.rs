@@ -46,8 +46,8 @@ pub enum ValueTest {
     EndsWith(Vec<String>),
 }
 
-/// Whether a condition holds for an event whose body may be unreadable. The variants are ordered so that
-/// "and" is the minimum, and "or" is the maximum.
+/// Whether a condition holds for an event whose body may be unreadable. The variants are ordered so
+/// that "and" is the minimum, and "or" is the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Truth {
     No,

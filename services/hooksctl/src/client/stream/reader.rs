@@ -296,6 +296,11 @@ impl StreamReader {
             },
             Ok(Decision::Excluded) if moves_cursor => StreamItem::Filtered { last: sequence },
             Ok(Decision::Excluded) => return Some(Ok(())),
+            // The body doesn't match its hash, which another connection wouldn't change.
+            Err(error) if error.is_exit(Exit::Failure) => StreamItem::Unreadable {
+                sequence: moves_cursor.then_some(sequence),
+                reason: error.to_string(),
+            },
             Err(error) => return Some(Err(error)),
         };
         self.enqueue(item).await.map(Ok)

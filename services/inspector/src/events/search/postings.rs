@@ -21,7 +21,8 @@ pub const PIECE: i16 = -1;
 /// The slice number of a row without entries, which marks its block as not yet indexed to its end.
 pub const UNFINISHED: i16 = -2;
 /// The smallest term that a hash can give, which is the start of the second slice. The first slice
-/// is reserved for marks such as [`super::PARTIAL`], which keeps it small, as most searches have to read it.
+/// is reserved for marks such as [`super::PARTIAL`], which keeps it small, as most searches have
+/// to read it.
 pub const FIRST_HASH: Term = 1 << (Term::BITS - SLICE_BITS);
 /// The low bits of an entry, which are the event's offset in its block.
 const OFFSET_BITS: u32 = 10;

@@ -1,5 +1,6 @@
 //! Compares the matcher, the search index and the scan with a plain reference, on random events and
-//! filters in the short form. The reference follows docs/guides/filter.md, and shares no code with them.
+//! filters in the short form. The reference follows docs/guides/filter.md, and shares no code
+//! with them.
 
 use super::{Judgement, Search, event_terms};
 use crate::events::store::index::Table;

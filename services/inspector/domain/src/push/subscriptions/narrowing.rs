@@ -1,5 +1,5 @@
-//! Applies a changed filter to the open deliveries, because a change covers every
-//! event that hasn't arrived yet (docs/design/delivery.md#changing-a-filter).
+//! Applies a changed filter to the open deliveries, because a change covers every event that hasn't
+//! arrived yet (docs/design/delivery.md#changing-a-filter).
 
 use crate::event_log::store::events::{self, SearchHit};
 use crate::push::cancelling::cancel;
@@ -90,8 +90,8 @@ pub(super) struct ExcludedDeliveries {
 }
 
 impl ExcludedDeliveries {
-    /// Examines the deliveries that are not known yet, and counts the excluded pending ones. Call it before
-    /// locking the subscription, to do the slow work, and again under the lock.
+    /// Examines the deliveries that are not known yet, and counts the excluded pending ones. Call
+    /// it before locking the subscription, to do the slow work, and again under the lock.
     pub async fn read(
         &mut self,
         db: &Connection,
