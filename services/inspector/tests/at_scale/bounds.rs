@@ -15,6 +15,8 @@ const MAX_PER_REPLAY_BATCH: i64 = 20_000;
 /// of one step, if a key needs them, and for counting the subscription's deliveries.
 const MAX_FOR_SCATTERED_EVENTS: i64 = 3_500;
 const MAX_FOR_SCATTERED_COUNT: i64 = 6_000;
+/// Maximum number of pages to look up the events of 500 open deliveries for a changed filter.
+const MAX_FOR_CHANGED_FILTER: i64 = 2_500;
 
 /// Statements that may read more, and what their cost depends on. None depends on the length of the
 /// log or of the delivery history.
@@ -97,6 +99,7 @@ const NOT_WALKED: &[&str] = &[
     "index::TAKE_PIECES",
     "index::TAKE_WORD_PIECES",
     "index::FINISH_BLOCK",
+    "index::FORGET_OUTDATED",
     // Used only with ordering keys. It reads one delivery by its id.
     "status::KEYED_DELIVERY",
     // Used only for erased events. slow/plans.rs checks its plan.
@@ -185,11 +188,13 @@ fn error(request: &Request, execution: &Execution, failed: i64) -> Option<String
     let name = execution.name.unwrap_or(&execution.text);
     let is_batch = request.label.starts_with("POST /api/events/replay ");
     let is_scattered = request.label.ends_with(r#""sub_busy","state":"failed"}"#);
+    let changes_filter = request.label.contains(r#"{"where":"#);
     let bound = match name {
         "statements::PLAN_RETRY" => DEFAULT_MAX + 5 * failed,
         "statements::LIST_RETRY" => DEFAULT_MAX + 10 * failed,
         "statements::REPLAY_EVENT" if is_batch => MAX_PER_REPLAY_BATCH,
         "events::OLDEST" if is_scattered => MAX_FOR_SCATTERED_EVENTS,
+        "events::OLDEST" if changes_filter => MAX_FOR_CHANGED_FILTER,
         "statements::LIST_SUBSCRIPTIONS" if is_scattered => MAX_FOR_SCATTERED_COUNT,
         name => HIGHER_LIMITS
             .iter()

@@ -211,6 +211,7 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     run_bulk_actions(&walker, &admin, &places).await;
     replace_ordered_with_key(&walker, &admin).await;
     retry_with_debounce(&walker, &admin).await;
+    narrow_filter(&walker, &admin).await;
     mark(&walker.log, "the end").await;
 
     let mut requests = plans::read(app.db.cluster());
@@ -395,6 +396,24 @@ async fn retry_with_debounce(walker: &Walker<'_>, admin: &Browser) {
         .await;
     let summary: serde_json::Value = serde_json::from_str(&response).expect("JSON");
     assert_eq!(summary["replaced"], 1200, "{summary}");
+}
+
+/// Excludes the 500 deliveries that `replay_in_batches` has queued, 16 of which are being sent.
+async fn narrow_filter(walker: &Walker<'_>, admin: &Browser) {
+    let claim = "update deliveries set state = 'processing', claim_token = gen_random_uuid(),
+            claim_expires_at = now() + interval '1 hour'
+        where subscription_id = 'sub_quiet' and state = 'pending' and sequence <= 60016";
+    load::run(&walker.app.db, claim).await;
+
+    let path = "/api/subscriptions/sub_quiet?accept_loss=true";
+    let change = json!({"where": "data.kind=none"});
+    walker.send(admin, "PATCH", path, change).await;
+
+    let open = "select count(*) filter (where state = 'pending'),
+            count(*) filter (where state = 'processing')
+        from deliveries where subscription_id = 'sub_quiet'";
+    let open = walker.app.db.query_one(open, &[]).await;
+    assert_eq!((open.get(0), open.get(1)), (0_i64, 16_i64));
 }
 
 /// Queues one batch. No worker runs, so the second request finds the subscription busy.
