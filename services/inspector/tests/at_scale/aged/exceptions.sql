@@ -16,6 +16,8 @@ create view fixture.loops (pattern, calls) as select e.* from fixture.size, late
     -- A search that finds nothing reads up to 30 days, and the small database may have only four.
     ('inspector/(events::RANGES|index::INDEXED)', 1500),
     ('inspector/index::READ(_WORDS)?', 3000),
+    -- Every ten minutes, the indexer asks for each source's blocks of an earlier release.
+    ('inspector/index::OUTDATED', sources),
     -- Maintenance checks whether each partition is empty, and whether push still needs each
     -- thousand expired events.
     ('push-worker/statements::SOURCES_OF_DAY', days),

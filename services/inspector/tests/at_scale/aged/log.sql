@@ -13,10 +13,10 @@ from fixture.days order by day, source;
 
 -- The search index has its rows, but no terms. So searches go as far back as they may.
 insert into search_terms (source, slice, last_sequence, terms, format)
-select source, slice, sequence, ''::bytea, 3 from fixture.events, generate_series(0, 63) slice
+select source, slice, sequence, ''::bytea, 4 from fixture.events, generate_series(0, 63) slice
 where sequence % 1024 = 1023
 union all
-select source, -1, last_sequence, '', 3 from source_heads where last_sequence > 0;
+select source, -1, last_sequence, '', 4 from source_heads where last_sequence > 0;
 
 insert into search_words (source, slice, last_sequence, terms)
 select source, slice, last_sequence, terms from search_terms;
